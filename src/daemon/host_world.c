@@ -292,6 +292,11 @@ static void peer_copy_found(void *context, uint64_t member, const char *address)
 	node_report_refusal(((struct host *)context)->node, member, "a copy of this node", address);
 }
 
+static void peer_turned_away(void *context, const char *cluster_id, const char *address)
+{
+	node_heard_cluster(((struct host *)context)->node, cluster_id, address);
+}
+
 static void peer_refused(void *context, const struct error *error)
 {
 	node_on_refused(((struct host *)context)->node, error);
@@ -303,7 +308,8 @@ static void datagram_came(void *context, const char *from, struct slice bytes)
 }
 
 const struct network_handler host_network_handler = {
-	.peers = {peer_up, peer_down, peer_message, peer_exchange, peer_exchange_failed, peer_copy_found, peer_refused, peer_path},
+	.peers = {peer_up, peer_down, peer_message, peer_exchange, peer_exchange_failed, peer_copy_found, peer_refused, peer_path,
+	          peer_turned_away},
 	.datagram = datagram_came,
 };
 

@@ -500,7 +500,7 @@ void node_set_fault_detail(struct node *node, const char *key, const char *text)
 void node_announce_stop(struct node *node, unsigned fault);
 /* Makes it a problem of `member` that another machine, which `what` describes, has tried to take its place. */
 void node_report_refusal(struct node *node, uint64_t member, const char *what, const char *address);
-/* A node with the cluster secret has made contact. It is a problem if this cluster was restored from that node's. */
+/* This node has been in contact with one that has the cluster secret. It is a problem if that is of another cluster. */
 void node_heard_cluster(struct node *node, const char *cluster_id, const char *address);
 /* Stops the node, because another one has its place (ERR_EXISTS) or its data directory is an old copy. */
 void node_on_refused(struct node *node, const struct error *error);

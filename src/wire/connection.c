@@ -454,6 +454,8 @@ static bool take_farewell(struct connection *connection, const struct frame *fra
 		reason = farewell ? ((const Clusterd__Wire__Goodbye *)message)->error
 		                  : ((const Clusterd__Wire__Welcome *)message)->error;
 		farewell = farewell || (reason != NULL && reason->code != 0);
+		if (farewell && frame->type == FRAME_WELCOME && connection->cluster == NULL)
+			connection->cluster = mem_string(((const Clusterd__Wire__Welcome *)message)->cluster_id);
 	}
 	if (farewell) {
 		take_text(error, reason, "the remote side closed the connection without a reason");

@@ -128,7 +128,7 @@ uint32_t connection_version(const struct connection *connection);
 uint64_t connection_features(const struct connection *connection); /* of the other side */
 Clusterd__Wire__Role connection_role(const struct connection *connection);
 const char *connection_peer(const struct connection *connection);    /* name of the other side; "" before */
-const char *connection_cluster(const struct connection *connection); /* the client's: as the server said; "" before */
+const char *connection_cluster(const struct connection *connection); /* the client's: as the server said, also in a refusal; "" before */
 /* These tell the same of a peer. */
 uint64_t connection_peer_id(const struct connection *connection);
 uint64_t connection_peer_process(const struct connection *connection);

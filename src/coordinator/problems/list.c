@@ -100,6 +100,10 @@ static const struct kind {
 	[PROBLEM_ANCESTOR_RUNNING] = {"ancestor_running", true, true,
 		"The old cluster may answer clients and run jobs. Stop each of its nodes with `clusterctl node stop`, move "
 		"its data directory aside, and start it with --join. Keep those directories if clients have written to it."},
+	[PROBLEM_OTHER_CLUSTER] = {"other_cluster", true, true,
+		"Two clusters never merge, so clients may reach either. If they are meant to be separate, correct the addresses "
+		"in --join or the discovery of both. Otherwise stop the nodes of one, move their data directories aside, and "
+		"start them with --join."},
 	[PROBLEM_SECRETS_UNREADABLE] = {"secrets_unreadable", true, false,
 		"Restart $S with the secret file under which they were stored, or store them again with: "
 		"clusterctl secret put"},

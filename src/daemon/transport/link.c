@@ -112,6 +112,8 @@ static void ended_by_peer(struct link *link, enum connection_event event, const 
 	const char *who = stream_peer(link->stream);
 	if (out->size != 0)
 		stream_write(link->stream, out->data, out->size);
+	if (refusal == REFUSAL_BY_PEER && peers->handler->turned_away != NULL)
+		peers->handler->turned_away(peers->context, connection_cluster(link->connection), link->address);
 	if (event == CONNECTION_GOODBYE && link->phase == LINK_OPEN && error->code == ERR_EXISTS)
 		peers->handler->refused(peers->context, error);
 	else if (refusal != REFUSAL_NONE)

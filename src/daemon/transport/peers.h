@@ -36,6 +36,8 @@ struct peers_handler {
 	void (*refused)(void *context, const struct error *error);
 	/* The state of the path to a member has changed. It may send frames, but must not change an address. */
 	void (*path)(void *context, uint64_t member, struct path_state state);
+	/* The node at the address, whose cluster has this id, has refused a connection. This may be NULL. */
+	void (*turned_away)(void *context, const char *cluster_id, const char *address);
 };
 
 struct peers_options {

@@ -47,6 +47,13 @@ struct leave {
 	msec leave_at;
 };
 
+/* A node of another cluster that this node has heard; see refusals.c. */
+enum { FOREIGN_ANCESTOR, FOREIGN_OTHER, FOREIGN_KINDS };
+struct foreign_node {
+	msec ends; /* This is when to stop gossiping of it, or 0 if there is none. */
+	char address[GOSSIP_ADDRESS_MAX + 1];
+};
+
 struct cluster {
 	uint64_t correction_term, correction_index; /* of the last correction of the time that this node proposed */
 	struct clock
@@ -59,10 +66,9 @@ struct cluster {
 	size_t known_count;
 	const char *wanted; /* the option `cluster`, or NULL */
 	msec refusal_ends;  /* when to stop gossiping of a refused machine; 0: there is none */
-	msec ancestor_ends; /* the same for the address in `ancestor` */
 	bool seeds_due;     /* gossip is to be told of them */
 	msec others_heard;  /* when a node of another cluster was, last; 0: never */
-	char ancestor[GOSSIP_ADDRESS_MAX + 1];
+	struct foreign_node foreign[FOREIGN_KINDS];
 	struct old_node *old_nodes; /* old_nodes.c */
 	struct slow_disk {
 		msec announced;    /* the time of a sync, as told by gossip; 0: not slow */

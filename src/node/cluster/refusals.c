@@ -1,5 +1,5 @@
 /* Machines that must not be members: the copy of a running node (daemon/transport/copies.c), one that another has
- * replaced, and a node of a cluster that this one was restored from. The member that refuses such a machine gossips that
+ * replaced, and a node of another cluster, such as one that this was restored from. The member that refuses such a machine gossips that
  * for a while, and the leader lists it as a problem. */
 #include "node/cluster/internal.h"
 
@@ -16,8 +16,19 @@
 
 #define KEY_REFUSED "refused" /* gossip: the id of the true member, and then the problem's cause */
 #define ID_DIGITS 16
-#define KEY_ANCESTOR "ancestor" /* gossip: the address of its node */
-#define ANCESTOR_MS 600000      /* A node tries one of its absent members about every 20 s. */
+#define FOREIGN_MS 600000 /* A node tries an absent member about every 20 s, and a seed every 200 s. */
+
+/* The value of each key in gossip is the address of the other cluster's node. */
+static const struct {
+	const char *key;
+	enum problem_kind problem;
+	const char *what;
+} foreign_kinds[FOREIGN_KINDS] = {
+	[FOREIGN_ANCESTOR] = {"ancestor", PROBLEM_ANCESTOR_RUNNING,
+                              "a node of a cluster that this one was restored from is running, and has contacted"},
+	[FOREIGN_OTHER] = {"other_cluster", PROBLEM_OTHER_CLUSTER,
+                           "a node of another cluster with the same cluster secret is in contact with"},
+};
 
 void node_report_refusal(struct node *node, uint64_t member, const char *what, const char *address)
 {
@@ -31,22 +42,25 @@ void node_report_refusal(struct node *node, uint64_t member, const char *what, c
 /* Several nodes may take turns, so the address changes at most twice in ANCESTOR_MS. */
 void node_heard_cluster(struct node *node, const char *cluster_id, const char *address)
 {
-	struct cluster *cluster = node->cluster;
 	const char *own = node->identity.cluster_id;
 	msec now = node->host->clock.now(node->context);
-	if (strcmp(own, cluster_id) == 0 || !cluster_id_continues(own, cluster_id) ||
-	    cluster->ancestor_ends > now + ANCESTOR_MS / 2)
+	if (own[0] == '\0' || cluster_id[0] == '\0' || strcmp(own, cluster_id) == 0)
 		return;
-	cluster->ancestor_ends = now + ANCESTOR_MS;
-	snprintf(cluster->ancestor, sizeof cluster->ancestor, "%s", address);
+	struct foreign_node *heard =
+		&node->cluster->foreign[cluster_id_continues(own, cluster_id) ? FOREIGN_ANCESTOR : FOREIGN_OTHER];
+	if (heard->ends > now + FOREIGN_MS / 2)
+		return;
+	heard->ends = now + FOREIGN_MS;
+	snprintf(heard->address, sizeof heard->address, "%s", address);
 }
 
 void refusals_turn(struct node *node, msec now)
 {
-	if (node->cluster->ancestor_ends != 0) {
-		bool lasts = now < node->cluster->ancestor_ends;
-		node_set_fault_detail(node, KEY_ANCESTOR, lasts ? node->cluster->ancestor : "");
-		node->cluster->ancestor_ends = lasts ? node->cluster->ancestor_ends : 0;
+	for (size_t kind = 0; kind < FOREIGN_KINDS; kind++) {
+		struct foreign_node *heard = &node->cluster->foreign[kind];
+		if (heard->ends != 0)
+			node_set_fault_detail(node, foreign_kinds[kind].key, now < heard->ends ? heard->address : "");
+		heard->ends = now < heard->ends ? heard->ends : 0;
 	}
 	if (node->cluster->refusal_ends == 0 || now < node->cluster->refusal_ends)
 		return;
@@ -68,10 +82,11 @@ static bool is_member_address(const struct node *node, struct slice address)
 void refusals_find_problem(const struct node *node, const struct gossip_member *member, struct problem_list *list)
 {
 	struct slice text;
-	if (gossip_value(member, KEY_ANCESTOR, &text) && !is_member_address(node, text))
-		problem_add(list, PROBLEM_ANCESTOR_RUNNING, text,
-		            "a node of a cluster that this one was restored from is running, and has contacted %s",
-		            member->name);
+	for (size_t kind = 0; kind < FOREIGN_KINDS; kind++) {
+		if (gossip_value(member, foreign_kinds[kind].key, &text) && !is_member_address(node, text))
+			problem_add(list, foreign_kinds[kind].problem, text, "%s %s", foreign_kinds[kind].what,
+			            member->name);
+	}
 	if (!gossip_value(member, KEY_REFUSED, &text) || text.size <= ID_DIGITS)
 		return;
 	const struct node_use *use = machine_node(node->machine, hex_number(text.data));

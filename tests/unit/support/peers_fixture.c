@@ -144,7 +144,7 @@ static void path(void *context, uint64_t member, struct path_state state)
 	((struct instance *)context)->paths[member % PATHS_MAX] = state;
 }
 
-static const struct peers_handler handler = {up, down, message, exchange, exchange_failed, copy_found, refused, path};
+static const struct peers_handler handler = {up, down, message, exchange, exchange_failed, copy_found, refused, path, NULL};
 
 /* --- instances */
 
