@@ -21,7 +21,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define CATALOG_SCHEMA_VERSION 12
+#define CATALOG_SCHEMA_VERSION 13
 
 struct catalog;
 

@@ -38,6 +38,7 @@
 #include "catalog/schema11/reuse.h"
 #include "catalog/schema11/workload.h"
 #include "catalog/schema12/people.h"
+#include "catalog/schema13/programs.h"
 
 #include <assert.h>
 
@@ -530,7 +531,10 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	") STRICT, WITHOUT ROWID;"
 	"DROP VIEW workload;"
 	WORKLOAD_VIEW("coalesce((SELECT nullif(ready_ms, 0) FROM call_entry"
-	              " WHERE instance = c.instance AND ref = c.ref), c.called_ms)")
+	              " WHERE instance = c.instance AND ref = c.ref), c.called_ms)"),
+
+	/* 13. The same holds for version 12. */
+	SCHEMA_13_PROGRAMS
 };
 
 const char *schema_migration(int version)

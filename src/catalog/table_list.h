@@ -113,6 +113,7 @@
 	OTHER("network_service", "Active jobs in cluster networks", "network") \
 	OTHER("network_task", "Tasks in cluster networks") \
 	OTHER("node_room", "What is reserved and free on each node") \
+	OTHER("job_program", "Program, arguments and number of workers of each job") \
 	OTHER("pi_event", "History of instances, with the values") \
 	OTHER("problem", "Current problems", "alert") \
 	OTHER("reused_call", "Calls that have reused a result") \

@@ -75,6 +75,7 @@ struct command_line {
 	int (*run)(struct context *context, const struct arguments *arguments);
 	bool command_follows; /* what comes after its last value is `rest`, even without "--" */
 	bool no_cluster;      /* the saved context is not read for it */
+	bool takes_bytes;     /* its values are local paths, a local command or data, which need not be UTF-8 */
 };
 
 /* A section of --help. Commands that share their first word must be adjacent. */
@@ -120,6 +121,9 @@ const char *flag_or(const struct arguments *arguments, const char *name, const c
 #define FLAG_EACH(given, arguments, name) \
 	for (const struct given_flag *given = NULL; (given = flag_next(arguments, name, given)) != NULL;)
 const struct given_flag *flag_next(const struct arguments *arguments, const char *name, const struct given_flag *last);
+/* Refuses an argument that is not UTF-8, which a definition or a request could not carry unchanged. Options that name a
+ * local file are exempt. Returns an exit code. */
+int arguments_check_text(const struct arguments *arguments, bool values_too);
 /* Runs another command in this process. `options` has pairs of a name and a value, and may be NULL. The lists end with NULL. */
 int call_command(struct context *context, const char *words, const char *const *values, const char *const *options);
 /* Reads the option as parse_number does. If it was not given, this returns true and leaves the number alone. */

@@ -421,7 +421,9 @@ static int run_command(const struct command_line *command, struct typed *typed, 
 			return FAIL_WITH(EXIT_USAGE, "put %s after \"%s\"", flag->name, command->words);
 	}
 	context->arguments = &arguments;
-	int code = command->run(context, &arguments);
+	int code = arguments_check_text(&arguments, !command->takes_bytes);
+	if (code == EXIT_DONE)
+		code = command->run(context, &arguments);
 	context->arguments = NULL;
 	return code;
 }

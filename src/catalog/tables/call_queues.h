@@ -24,7 +24,8 @@
 	NEXT(msec, since_ms, number) NEXT(uint64_t, instance, number)
 #define TASK_REQUEST_COLUMNS(FIRST, NEXT) \
 	FIRST(struct slice, name, name) NEXT(uint32_t, version, number) NEXT(uint32_t, attempt, number) \
-	NEXT(uint32_t, cpu, optional) NEXT(uint64_t, memory, optional) NEXT(struct slice, resources, filled)
+	NEXT(uint32_t, cpu, optional) NEXT(uint64_t, memory, optional) NEXT(struct slice, resources, filled) \
+	NEXT(struct slice, task_program, filled) NEXT(struct slice, task_arguments, filled) NEXT(uint32_t, task_workers, number)
 
 /* The key of the index pi_instance_open. */
 #define INSTANCE_GROUP "process || ' ' || version || ' ' || ifnull(worker_job, '')"
@@ -36,7 +37,7 @@
 	X(STATEMENT_CALL_SHARES, "SELECT " ROW_NAMES(CALL_SHARE_COLUMNS) " FROM call_share ORDER BY queue, started_by") \
 	X(STATEMENT_CALL_SHARE_PUT, "INSERT OR REPLACE INTO call_share" ROW_INSERT(CALL_SHARE_COLUMNS)) \
 	X(STATEMENT_CALL_SHARE_DELETE, "DELETE FROM call_share WHERE queue = ?1 AND started_by = ?2") \
-	X(STATEMENT_TASK_REQUEST_PUT, "INSERT OR IGNORE INTO task_request" ROW_INSERT(TASK_REQUEST_COLUMNS)) \
+	X(STATEMENT_TASK_REQUEST_PUT, "INSERT OR REPLACE INTO task_request" ROW_INSERT(TASK_REQUEST_COLUMNS)) \
 	X(STATEMENT_CALL_LANE_ADD, "INSERT OR IGNORE INTO call_lane (queue, lane) VALUES (?1, ?2)") \
 	X(STATEMENT_CALL_LANE_PRUNE, "DELETE FROM call_lane WHERE queue = ?1 AND lane = ?2" \
 	  " AND NOT EXISTS (SELECT 1 FROM call_entry WHERE queue = ?1 AND lane = ?2)") \

@@ -72,10 +72,41 @@ void call_shares_release(struct call_queue *queue)
 		remove_share(&queue->shares);
 }
 
+static void write_word(struct json_writer *json, const struct definition *definition, const struct command_word *word)
+{
+	if (word->param < 0) {
+		json_write_slice(json, NULL, word->literal);
+		return;
+	}
+	json_begin_object(json, NULL);
+	if (word->param == COMMAND_WORD_EXPRESSION)
+		json_write_slice(json, "expression", word->literal);
+	else
+		json_write_slice(json, "parameter", definition->params[word->param].name);
+	json_end_object(json);
+}
+
+/* The command of a personal job is in its encrypted input, and not in its definition. */
+static void write_command(const struct definition *definition, struct buffer *program, struct buffer *arguments)
+{
+	const struct job_settings *job = definition->job;
+	struct json_writer json = {.out = arguments};
+	if (job->owner.size != 0 || job->exec_count == 0)
+		return;
+	if (job->exec[0].param < 0)
+		buffer_append_slice(program, job->exec[0].literal);
+	else
+		write_word(&(struct json_writer){.out = program}, definition, &job->exec[0]);
+	json_begin_array(&json, NULL);
+	for (uint32_t i = 1; i < job->exec_count; i++)
+		write_word(&json, definition, &job->exec[i]);
+	json_end_array(&json);
+}
+
 static int put_request(struct machine *machine, const struct definition *definition, uint32_t attempt)
 {
 	const struct job_settings *job = definition->job;
-	struct buffer resources = BUFFER_EMPTY;
+	struct buffer resources = BUFFER_EMPTY, program = BUFFER_EMPTY, arguments = BUFFER_EMPTY;
 	struct json_writer json = {.out = &resources};
 	if (job->resources.count != 0) {
 		json_begin_object(&json, NULL);
@@ -86,9 +117,19 @@ static int put_request(struct machine *machine, const struct definition *definit
 		}
 		json_end_object(&json);
 	}
-	const struct catalog_task_request row = {definition->name, definition->version, attempt,
-	                                         job->cpu,         job->memory,         buffer_slice(&resources)};
+	write_command(definition, &program, &arguments);
+	const struct catalog_task_request row = {definition->name,
+	                                         definition->version,
+	                                         attempt,
+	                                         job->cpu,
+	                                         job->memory,
+	                                         buffer_slice(&resources),
+	                                         buffer_slice(&program),
+	                                         buffer_slice(&arguments),
+	                                         job->workers};
 	int code = catalog_task_request_put(machine->catalog, &row);
+	buffer_finish(&program);
+	buffer_finish(&arguments);
 	buffer_finish(&resources);
 	return code;
 }

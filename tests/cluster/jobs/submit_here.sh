@@ -59,6 +59,8 @@ out="$work/alice/my run_1-$id.0.out"
 same "the copied script runs as its owner, with her groups, directory, umask and variables" "$(cat "$out")" \
 	"61001 61001 61100 $work/alice $work/alice 0027 one two|
 added my run/1 0 none none none"
+same "SQL shows its workers, but neither its program nor its arguments" \
+	"$(value "SELECT workers AS n FROM job_program WHERE job = $id AND program IS NULL AND arguments IS NULL")" 1
 same "errors have their own file" "$(cat "my run_1-$id.0.err")" complaint
 same "the files are hers" "$(stat -c '%U %a' "$out")" "alice 640"
 same "job logs names the file" "$(of a job logs "$id" 2>/dev/null)" "$out"

@@ -110,6 +110,7 @@ static const struct command_line commands[] = {
 			{"--host-paths", NULL, NULL, "also restore this node's host paths that are absent or empty"},
 		},
 		.run = run_recover,
+		.takes_bytes = true,
 	},
 	{
 		.words = "node stop",

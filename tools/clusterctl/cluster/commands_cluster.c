@@ -153,6 +153,7 @@ static const struct command_line commands[] = {
 				{"--from", NULL, "FILE", "add the secret in this file, instead of a random one"},
 			},
 		.run = run_cluster_secret_add,
+		.takes_bytes = true,
 	},
 	{
 		.words = "cluster-secret use",
@@ -167,6 +168,7 @@ static const struct command_line commands[] = {
                                  "do not ask the cluster whether this would cut off a member or lose a stored value"},
 			},
 		.run = run_cluster_secret_use,
+		.takes_bytes = true,
 	},
 	{
 		.words = "cluster-secret remove",
@@ -181,6 +183,7 @@ static const struct command_line commands[] = {
                                  "do not ask the cluster whether this would cut off a member or lose a stored value"},
 			},
 		.run = run_cluster_secret_remove,
+		.takes_bytes = true,
 	},
 	{
 		.words = "cluster-secret status",

@@ -56,6 +56,7 @@ static const struct command_line commands[] = {
                                  "also save the files that workflows refer to, in the directory FILE.files"},
 			},
 		.run = run_snapshot_save,
+		.takes_bytes = true,
 	},
 	{
 		.words = "snapshot inspect",
@@ -65,6 +66,7 @@ static const struct command_line commands[] = {
 		.values_min = 1,
 		.values_max = 1,
 		.run = run_snapshot_inspect,
+		.takes_bytes = true,
 	},
 	{
 		.words = "snapshot restore",
@@ -76,6 +78,7 @@ static const struct command_line commands[] = {
 		.flags = {{"--paused", NULL, NULL,
                            "start no job, schedule or step until `setting set paused false`; for drills"}},
 		.run = run_snapshot_restore,
+		.takes_bytes = true,
 	},
 };
 

@@ -17,6 +17,7 @@ static const struct command_line commands[] = {
 				{"--lease", NULL, "ID", "delete the key when this lease expires or is revoked"},
 			},
 		.run = run_kv_put,
+		.takes_bytes = true,
 	},
 	{
 		.words = "kv get",
@@ -128,6 +129,7 @@ static const struct command_line commands[] = {
                                  "time between SIGTERM and SIGKILL for the command if the lock is lost (default 5s)"},
 			},
 		.run = run_lock,
+		.takes_bytes = true,
 	},
 	{
 		.words = "election campaign",
@@ -145,6 +147,7 @@ static const struct command_line commands[] = {
                                  "time between SIGTERM and SIGKILL for the command if leadership is lost (default 5s)"},
 			},
 		.run = run_campaign,
+		.takes_bytes = true,
 	},
 	{
 		.words = "election observe",

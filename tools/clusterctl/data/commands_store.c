@@ -14,6 +14,7 @@ static const struct command_line commands[] = {
 		.values_max = -1,
 		.flags = {{"--level", NULL, "LEVEL", "other nodes that must store the write: " LEVELS}},
 		.run = run_store_put,
+		.takes_bytes = true,
 	},
 	{
 		.words = "store get",
@@ -60,6 +61,7 @@ static const struct command_line commands[] = {
 		.values_max = 1,
 		.flags = {{"--node", NULL, "NAME", "save the replica of this node instead"}},
 		.run = run_store_backup,
+		.takes_bytes = true,
 	},
 };
 

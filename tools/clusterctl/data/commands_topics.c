@@ -53,6 +53,7 @@ static const struct command_line commands[] = {
 				{"--grace", NULL, "DURATION", GRACE_HELP},
 			},
 		.run = run_topic_publish,
+		.takes_bytes = true,
 	},
 	{
 		.words = "topic subscribe",
@@ -100,6 +101,7 @@ static const struct command_line commands[] = {
 				{"--grace", NULL, "DURATION", GRACE_HELP},
 			},
 		.run = run_collection_publish,
+		.takes_bytes = true,
 	},
 	{
 		.words = "collection subscribe",
@@ -143,6 +145,7 @@ static const struct command_line commands[] = {
                                  "after SIGTERM, how long requests and COMMAND's helpers may take (default 5s)"},
 			},
 		.run = run_service_announce,
+		.takes_bytes = true,
 	},
 	{
 		.words = "service call",

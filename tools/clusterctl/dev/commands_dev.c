@@ -16,6 +16,7 @@ static const struct command_line commands[] = {
                                  "do not watch files or directories whose name or path matches; may be repeated"},
 			},
 		.run = run_dev,
+		.takes_bytes = true,
 		.no_cluster = true,
 	},
 	{

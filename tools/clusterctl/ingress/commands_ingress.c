@@ -40,6 +40,7 @@ static const struct command_line commands[] = {
 		.values_min = 1,
 		.values_max = 2,
 		.run = run_ingress_upload,
+		.takes_bytes = true,
 	},
 	{
 		.words = "ingress forget",

@@ -51,6 +51,7 @@ static const struct command_line commands[] = {
 				{"--no-wait", NULL, NULL, "print the id at once, and leave the job in the queue"},
 			},
 		.run = run_submit,
+		.takes_bytes = true,
 	},
 	{
 		.words = "job check",

@@ -440,6 +440,8 @@ int run_submit(struct context *context, const struct arguments *arguments)
 		return code;
 	}
 	if (code == 0)
+		code = arguments_check_text(arguments, true);
+	if (code == 0)
 		code = look_at_file(&submission);
 	if (code == 0)
 		code = ask_json(context, REQUEST(members, Members, NO_FIELDS), &submission.members);

@@ -123,6 +123,7 @@ static const struct command_line commands[] = {
 		.values_min = 1,
 		.values_max = 1,
 		.run = run_install,
+		.takes_bytes = true,
 		.no_cluster = true,
 	},
 	{

@@ -252,6 +252,7 @@ static const struct command_line commands[] = {
                                  "also fetch the directory that --keep-failed has kept; needs the role admin"},
 			},
 		.run = run_workflow_recreate,
+		.takes_bytes = true,
 	},
 	{
 		.words = "workflow stream",
@@ -493,6 +494,7 @@ static const struct command_line commands[] = {
 		.values_min = 1,
 		.values_max = 1,
 		.run = run_file_put,
+		.takes_bytes = true,
 	},
 	{
 		.words = "file get",
@@ -502,6 +504,7 @@ static const struct command_line commands[] = {
 		.values_min = 1,
 		.values_max = 2,
 		.run = run_file_get,
+		.takes_bytes = true,
 	},
 	{
 		.words = "file list",
@@ -543,6 +546,7 @@ static const struct command_line commands[] = {
 				{"--slots", NULL, "N", "number of concurrent calls (default: the number of CPUs)"},
 			},
 		.run = run_worker,
+		.takes_bytes = true,
 	},
 	{
 		.words = "worker list",
