@@ -279,8 +279,8 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"UPDATE job SET parent = 7",
 		"UPDATE job SET start_version = 1",
 		"UPDATE job SET start_paused = 1",
-		"INSERT INTO allocation VALUES (1, 1, 0, 1, 1, 'placed', 1, NULL, NULL, NULL, NULL, NULL, 1, NULL, "
-		"NULL, 0, 0, 0, NULL, 0, NULL, NULL, NULL, NULL, NULL, NULL, NULL)",
+		"INSERT INTO allocation (id, job, task, version, node, state, attempt, placed_ms, registered, stopping,"
+		" failures) VALUES (1, 1, 0, 1, 1, 'placed', 1, 1, 0, 0, 0)",
 		"UPDATE allocation SET end_cause = 'timeout'",
 		"UPDATE allocation SET window_ms = 1",
 		"UPDATE allocation SET serving = 1",
