@@ -145,6 +145,8 @@ foreach(first RANGE 1 197 4)
   set_tests_properties(sim/cluster_${first} PROPERTIES TIMEOUT ${limit})
 endforeach()
 add_test(NAME sim/cluster_short COMMAND clusterd-sim --nodes 3 --seed 1 --seeds 3 --seconds 60)
+# With this seed, one founder begins with a release that the others refuse.
+add_test(NAME sim/too_old COMMAND clusterd-sim --nodes 3 --upgrade --seed 6 --seconds 20)
 add_test(NAME sim/all_loads COMMAND clusterd-sim --keys --topics --drains --workflows --requests --retries --jobs --builds
   --projects --deployments --steps --files --room --upgrade --faults all --seconds 60)
 add_test(NAME sim/mix COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test_mix.sh $<TARGET_FILE:clusterd-sim>)
