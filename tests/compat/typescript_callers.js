@@ -8,8 +8,9 @@ import ts from "typescript";
 
 const [released, today] = process.argv.slice(2).map((path) => resolve(path));
 const tools = new URL("../../node_modules", import.meta.url).pathname;
+const PRIVATE = ["**/connections.test.js", "**/waits.test.js"]; // These read private members of the HTTP client.
 const find = (directory, extensions) =>
-  ts.sys.readDirectory(`${released}/${directory}`, extensions, ["**/node_modules"]);
+  ts.sys.readDirectory(`${released}/${directory}`, extensions, ["**/node_modules", ...PRIVATE]);
 const callers = new Map();
 
 function compile(source, roots) {

@@ -6,6 +6,7 @@
 #   corrected: the wrong result that the assertion expects
 #   removed: the break that CHANGELOG.md lists
 #   private: the private detail that it reads
+# A test that is largely about something removed has a line "tests: NAME" in the release's removed.txt.
 # From the release, only the helper programs of the
 # selected tests are built, unless the build directory in CLUSTERD_BUILD_0_10 has them.
 . "$(dirname "$0")/../build_lib.sh"
@@ -50,7 +51,8 @@ for list in tests/{cluster,http,sdk}/CTestTestfile.cmake; do
 done
 
 ! once || set -- -LE long "$@"
-selection=(-E '^bench/' "$@")
+gone=$(sed -n 's/^tests: /|/p' tests/compat/released/0.10/removed.txt | tr -d '\n')
+selection=(-E "^(bench/.*$gone)\$" "$@")
 needed=$("$source/tools/test-targets" "$old" "${selection[@]}")
 ours=(clusterd clusterctl libclusterd) helpers=()
 for target in $needed; do
