@@ -44,7 +44,15 @@ static int wait_for_earlier_work(struct work *work)
 	return work->error.code;
 }
 
-void store_handle_forget(struct store *store, const struct clusterd_rpc_message *message)
+/* The replica may have been unloaded since it last answered, so it is asked first. */
+struct forgetting {
+	struct store *store;
+	struct clusterd_rpc_message message;
+	struct bytes who;
+	uint64_t node;
+};
+
+static void forget(struct store *store, const struct clusterd_rpc_message *message)
 {
 	struct clusterd_error error;
 	if (roster_forget(&store->roster, (struct span){message->data, message->size}, &error) != 0) {
@@ -53,6 +61,34 @@ void store_handle_forget(struct store *store, const struct clusterd_rpc_message 
 	}
 	store_greet(store, true);
 	store_serve(store, message, wait_for_earlier_work);
+}
+
+static void forget_after_asking(void *context, const struct clusterd_rpc_message *reply,
+                                const struct clusterd_error *error)
+{
+	struct forgetting *forgetting = context;
+	if (reply != NULL || means_no_store(error->code))
+		roster_heard(&forgetting->store->roster, forgetting->node, reply != NULL);
+	forget(forgetting->store, &forgetting->message);
+	bytes_finish(&forgetting->who);
+	free(forgetting);
+}
+
+void store_handle_forget(struct store *store, const struct clusterd_rpc_message *message)
+{
+	roster_refresh(&store->roster);
+	const struct member *member = roster_find_counted(&store->roster, (struct span){message->data, message->size});
+	if (member == NULL || !member->live) {
+		forget(store, message);
+		return;
+	}
+	struct forgetting *forgetting = allocate(sizeof *forgetting);
+	*forgetting = (struct forgetting){store, .node = member->id};
+	bytes_append(&forgetting->who, message->data, message->size);
+	forgetting->message = (struct clusterd_rpc_message){
+		.call = message->call, .data = forgetting->who.data, .size = message->size};
+	if (copy_state_ask_settled(store, member->id, forget_after_asking, forgetting) == 0)
+		forget_after_asking(forgetting, NULL, &(struct clusterd_error){.code = CLUSTERD_ERR_CLOSED});
 }
 
 void backup_close(struct backup *backup)

@@ -9,11 +9,13 @@
 
 static const char *const names[] = {"none", "one", "two", "three", "quorum", "local_quorum", "each_quorum", "all"};
 
-/* All three include this node, if it is in the group. */
+/* All of these include this node, if it is in the group. */
 struct tally {
 	size_t required;
 	size_t done;
 	size_t expected; /* done, or being asked */
+	size_t unsettled;
+	size_t members;
 };
 
 int level_parse(struct level *level, const char *name, struct clusterd_error *error)
@@ -71,15 +73,18 @@ static bool is_in(const struct candidate *candidate, size_t group)
 static struct tally count_group(const struct level *level, size_t group)
 {
 	size_t members = group == EVERYWHERE || group == 0;
-	struct tally tally = {0, members, members};
+	size_t unsettled = level->self_unsettled ? members : 0;
+	struct tally tally = {.done = members - unsettled, .expected = members - unsettled, .unsettled = unsettled};
 	for (size_t i = 0; i < level->count; i++) {
 		enum candidate_state state = level->candidates[i].state;
 		if (!is_in(&level->candidates[i], group))
 			continue;
 		members++;
 		tally.done += state == CANDIDATE_DONE;
+		tally.unsettled += state == CANDIDATE_UNSETTLED;
 		tally.expected += state == CANDIDATE_DONE || state == CANDIDATE_CHOSEN || state == CANDIDATE_ASKED;
 	}
+	tally.members = members;
 	if (level->kind <= LEVEL_THREE)
 		tally.required = (size_t)level->kind + 1;
 	else
@@ -120,8 +125,16 @@ int level_check(const struct level *level, const struct roster *roster, struct c
 	for (size_t index = 0; index < group_count(level); index++) {
 		size_t group = group_at(level, index);
 		struct tally tally = count_group(level, group);
-		if (tally.done >= tally.required)
+		if (tally.done >= tally.required ||
+		    (tally.unsettled != 0 && tally.done + tally.unsettled == tally.members))
 			continue;
+		if (tally.done + tally.unsettled >= tally.required)
+			return clusterd_error_set(
+				error, CLUSTERD_ERR_BUSY,
+				"level %s was not reached, because a new, rebuilt or restored replica may lack "
+				"writes that only the absent replicas have; start those, or give them up with "
+				"`clusterctl store forget`",
+				names[level->kind]);
 		const char *datacenter = datacenter_name(level, roster, group);
 		return clusterd_error_set(error, CLUSTERD_ERR_BUSY,
 		                          "level %s needs %zu nodes%s%s, but only %zu are alive and run the store "
@@ -136,4 +149,21 @@ void level_finish(struct level *level)
 {
 	free(level->candidates);
 	*level = (struct level){.kind = level->kind};
+}
+
+/* Each write at a quorum is on a majority of the replicas, apart from those that are not settled. Without this replica,
+ * that majority and half of all replicas, rounded up, have a member in common. */
+bool level_may_settle(const struct roster *roster)
+{
+	size_t count;
+	size_t replicas = 1, sourced = 1, settled = 0;
+	const struct member *members = roster_members(roster, &count);
+	for (const struct member *member = members; member < members + count; member++) {
+		if (member->id == roster->self || !roster_counts(roster, member))
+			continue;
+		replicas++;
+		sourced += member->sourced;
+		settled += member->sourced_settled;
+	}
+	return !roster->damaged && (sourced == replicas || settled >= (replicas + 1) / 2);
 }

@@ -147,9 +147,10 @@ static void conclude(struct request *request, const struct clusterd_error *misse
 {
 	struct work *work = request->work;
 	bool reading = request->method == METHOD_GET;
-	for (size_t i = 0; i < request->level.count; i++)
-		if (request->level.candidates[i].call != 0)
-			clusterd_rpc_cancel(work->store->extension, request->level.candidates[i].call);
+	for (size_t i = 0; i < request->level.count; i++) {
+		clusterd_rpc_cancel(work->store->extension, request->level.candidates[i].call);
+		clusterd_rpc_cancel(work->store->extension, request->level.candidates[i].question);
+	}
 	if (request->timer != NULL)
 		clusterd_timer_set(request->timer, -1);
 	if (missed != NULL) {
@@ -171,6 +172,20 @@ static void conclude(struct request *request, const struct clusterd_error *misse
 
 static void node_replied(void *context, const struct clusterd_rpc_message *reply, const struct clusterd_error *error);
 
+static bool needs_settled(const struct request *request)
+{
+	return request->method == METHOD_GET && request->level.kind >= LEVEL_QUORUM && request->level.kind != LEVEL_ALL;
+}
+
+static void node_told_settled(void *context, const struct clusterd_rpc_message *reply,
+                              const struct clusterd_error *error)
+{
+	struct candidate *candidate = context;
+	(void)error;
+	candidate->question = 0;
+	candidate->is_settled = copy_state_is_yes(reply);
+}
+
 /* Asks the nodes that the level still needs, or ends this part of the request. */
 static void advance(struct request *request)
 {
@@ -181,6 +196,9 @@ static void advance(struct request *request)
 	for (size_t i = 0; i < request->level.count; i++) {
 		struct candidate *candidate = &request->level.candidates[i];
 		if (candidate->state == CANDIDATE_CHOSEN) {
+			if (needs_settled(request))
+				candidate->question = copy_state_ask_settled(store, candidate->id, node_told_settled,
+				                                             candidate);
 			candidate->call = clusterd_rpc_call(
 				store->extension, candidate->id, REPLICA_SERVICE, REPLICA_METHOD, request->message.data,
 				request->message.size, (int)store->timeout_ms, node_replied, candidate);
@@ -205,6 +223,8 @@ static void node_finished(struct candidate *candidate, const struct clusterd_err
 	const struct roster *roster = &request->work->store->roster;
 	const struct member *member = roster_find(roster, candidate->id);
 	candidate->state = error == NULL ? CANDIDATE_DONE : CANDIDATE_FAILED;
+	if (error == NULL && needs_settled(request) && !candidate->is_settled)
+		candidate->state = CANDIDATE_UNSETTLED;
 	if (error != NULL && member != NULL && !roster_counts(roster, member) && member->without_store) {
 		candidate->state = CANDIDATE_EXCLUDED;
 	} else if (error != NULL && request->failure.code == 0) {
@@ -284,6 +304,7 @@ static void ask_others(struct work *work)
 	if (request->level.kind != LEVEL_NONE) {
 		roster_refresh(&store->roster);
 		level_begin(&request->level, &store->roster, store_random(store));
+		request->level.self_unsettled = needs_settled(request) && !store->copy.is_settled;
 		if (request->timer == NULL)
 			request->timer = clusterd_timer_create(store->extension, lose_patience, request);
 		clusterd_timer_set(request->timer, store->timeout_ms / PATIENCE_DIVISOR);

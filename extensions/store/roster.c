@@ -202,28 +202,35 @@ void roster_note_clock(struct roster *roster, uint64_t id, int64_t wall_ms)
 	member->clock_offset_ms = wall_ms - clusterd_extension_now_ms(roster->extension);
 }
 
-int roster_forget(struct roster *roster, struct span who, struct clusterd_error *error)
+struct member *roster_find_counted(const struct roster *roster, struct span who)
 {
 	size_t count;
 	char id[24];
-	roster_refresh(roster);
 	struct member *members = roster_members(roster, &count);
 	for (struct member *member = members; member < members + count; member++) {
 		snprintf(id, sizeof id, "%" PRIu64, member->id);
-		if (!roster_counts(roster, member) || !(span_is(who, member->name) || span_is(who, id)))
-			continue;
-		if (member->live && !member->without_store)
-			return clusterd_error_set(error, CLUSTERD_ERR_CONFLICT,
-			                          "cannot forget %s because it is alive; make it leave the cluster, or "
-			                          "unload its store and try again",
-			                          member->name);
-		set_replica(roster, member, true);
-		set_replica(roster, member, false);
-		return 0;
+		if (roster_counts(roster, member) && (span_is(who, member->name) || span_is(who, id)))
+			return member;
 	}
-	return clusterd_error_set(error, CLUSTERD_ERR_INVALID,
-	                          "the store has no replica %.*s; see `clusterctl store replicas`",
-	                          (int)(who.size < 80 ? who.size : 80), who.data);
+	return NULL;
+}
+
+int roster_forget(struct roster *roster, struct span who, struct clusterd_error *error)
+{
+	roster_refresh(roster);
+	struct member *member = roster_find_counted(roster, who);
+	if (member == NULL)
+		return clusterd_error_set(error, CLUSTERD_ERR_INVALID,
+		                          "the store has no replica %.*s; see `clusterctl store replicas`",
+		                          (int)(who.size < 80 ? who.size : 80), who.data);
+	if (member->live && !member->without_store)
+		return clusterd_error_set(error, CLUSTERD_ERR_CONFLICT,
+		                          "cannot forget %s because it is alive; make it leave the cluster, or "
+		                          "unload its store and try again",
+		                          member->name);
+	set_replica(roster, member, true);
+	set_replica(roster, member, false);
+	return 0;
 }
 
 /* The encoding is a series of entries, followed by a hash of them. */

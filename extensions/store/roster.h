@@ -25,9 +25,11 @@ struct member {
 	bool without_store; /* according to its last answer */
 	bool greeted;       /* it has answered since it started */
 	bool greeting;
-	bool pulling; /* A round with this member has begun since the member started or returned. */
-	bool pulled;  /* Such a round has completed, and no later one has broken off. */
-	bool is_slow; /* The last round with this member ended because a page did not arrive in time. */
+	bool pulling;         /* A round with this member has begun since the member started or returned. */
+	bool pulled;          /* Such a round has completed, and no later one has broken off. */
+	bool sourced;         /* This replica has pulled from the member since it last began to settle; see levels.h. */
+	bool sourced_settled; /* The member was settled before that round. */
+	bool is_slow;         /* The last round with this member ended because a page did not arrive in time. */
 	bool has_clock;
 	bool tells_clock;        /* in greetings; otherwise the timestamps of its messages stand for its wall clock */
 	int64_t clock_offset_ms; /* its wall clock minus this node's monotonic clock */
@@ -63,6 +65,8 @@ void roster_member_changed(struct roster *roster, const struct clusterd_member *
 /* Notes whether a member runs the store. A replica that does not is still a replica, because it keeps its file. */
 void roster_heard(struct roster *roster, uint64_t id, bool has_store);
 void roster_note_clock(struct roster *roster, uint64_t id, int64_t wall_ms);
+/* Finds a member that the levels count, by its name or id. */
+struct member *roster_find_counted(const struct roster *roster, struct span who);
 /* Stops counting a replica, given by name or id. It counts again if it returns. */
 int roster_forget(struct roster *roster, struct span who, struct clusterd_error *error);
 

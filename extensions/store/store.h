@@ -10,6 +10,7 @@
 #define REPLICA_METHOD "v1"
 #define GREETING_METHOD "greet"
 #define FILLED_METHOD "filled"
+#define SETTLED_QUESTION "settled" /* With this request, that method says whether the replica is settled. */
 
 /* The backup that a client is reading. Only work items use it. */
 struct backup {
@@ -26,6 +27,9 @@ struct copy_state {
 	struct clusterd_request *query; /* This query reads the catalog's record of the replica. */
 	uint64_t question;              /* This call asks the round's peer whether it is filled. */
 	bool peer_is_filled;
+	bool is_settled;           /* See levels.h. */
+	uint64_t settled_question; /* This call asks the same of the round's peer. */
+	bool peer_is_settled;
 	bool has_source;        /* A round with a filled peer has completed. */
 	uint32_t buckets_left;  /* The current round has yet to go through this many buckets. */
 	int64_t round_began_ms; /* This time and the next are on the monotonic clock. */
@@ -118,6 +122,9 @@ void copy_state_report(struct store *store);
 /* Returns the number of peers that this replica has yet to pull from. */
 size_t copy_state_unpulled(const struct store *store);
 void copy_state_handle_question(struct store *store, const struct clusterd_rpc_message *message);
+/* Asks a replica whether it is settled. A yes also holds for the calls that are made after this one. */
+uint64_t copy_state_ask_settled(struct store *store, uint64_t node, clusterd_rpc_done *callback, void *context);
+bool copy_state_is_yes(const struct clusterd_rpc_message *reply);
 void copy_state_round_begins(struct store *store);
 void copy_state_round_advances(struct store *store); /* Call it only while no work item uses the round. */
 void copy_state_round_ends(struct store *store, bool complete, const struct clusterd_error *error);

@@ -89,6 +89,12 @@ int run_store_put(struct context *context, const struct arguments *arguments)
 	bool with_stdin = count == 2 || (count == 3 && strcmp(arguments->values[2], "-") == 0);
 	if (!with_stdin && count % 2 == 0)
 		return FAIL_WITH(EXIT_USAGE, "the last key has no value");
+	for (int i = 2; !with_stdin && i < count; i += 2) {
+		if (strcmp(arguments->values[i], "-") == 0)
+			return FAIL_WITH(
+				EXIT_USAGE,
+				"- reads the value from stdin, which works only for one key; put that key by itself");
+	}
 	return call_store(context, arguments, "put", with_stdin ? 2 : count, with_stdin);
 }
 
@@ -204,12 +210,17 @@ int run_store_forget(struct context *context, const struct arguments *arguments)
 	if (!answered)
 		return report(context);
 	const struct error refusal = context->error;
-	int recorded = try_ask_within(context, msec_earlier(context->timeout, LEADER_RESPONSE_MS),
-	                              REQUEST(forget_replica, ForgetReplica, .member = unconst(node)), NULL);
+	bool has_refused = code != 0 && code != ERR_NOT_FOUND && code != ERR_INVALID;
+	int recorded = has_refused
+	                       ? code
+	                       : try_ask_within(context, msec_earlier(context->timeout, LEADER_RESPONSE_MS),
+	                                        REQUEST(forget_replica, ForgetReplica, .member = unconst(node)), NULL);
 	if (code == 0 && recorded != 0 && recorded != ERR_NOT_FOUND)
-		print_error("warning: the leader still expects this replica, so repeat the command later: %s",
-		            context->error.text);
-	if (code == 0 || (recorded == 0 && code != ERR_TIMEOUT))
+		return FAIL_WITH(
+			EXIT_FAILED,
+			"the levels no longer count %s, but the leader still expects it, so repeat the command: %s",
+			node, context->error.text);
+	if (code == 0 || recorded == 0)
 		return EXIT_DONE;
 	print_error("%s", refusal.text);
 	if (code == ERR_NOT_FOUND)
