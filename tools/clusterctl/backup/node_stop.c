@@ -78,7 +78,8 @@ int run_node_stop(struct context *context, const struct arguments *arguments)
 			return FAIL_WITH(EXIT_FAILED, "cannot stop the tasks of %s: %s; run this as root", directory,
 			                 strerror(errno));
 		if (wait_more(&waiting, NULL) != 0)
-			return FAIL_WITH(EXIT_TIME, "the node, a task or the router is still stopping; repeat this command");
+			return FAIL_WITH(EXIT_TIME,
+			                 "the node, a task or the router is still stopping; repeat this command");
 	}
 	fprintf(stderr, "The node and its tasks have stopped. If it is a service, disable that, or it starts at the "
 	                "next boot.\n");
