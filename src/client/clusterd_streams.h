@@ -90,7 +90,8 @@ int clusterd_publisher_send(struct clusterd_publisher *publisher, uint64_t time,
 int clusterd_publisher_advance(struct clusterd_publisher *publisher, uint64_t frontier, struct clusterd_error *error);
 /* Blocks until something can be sent. CLUSTERD_ERR_TIMEOUT. */
 int clusterd_publisher_wait(struct clusterd_publisher *publisher, int timeout_ms, struct clusterd_error *error);
-/* Blocks until the system has taken all for each subscriber that is there. CLUSTERD_ERR_TIMEOUT. */
+/* Blocks until the system has taken all for each subscriber that is there. The first flush also waits, for at most 5 s, until the
+ * subscribers that were waiting for the topic have connected. CLUSTERD_ERR_TIMEOUT. */
 int clusterd_publisher_flush(struct clusterd_publisher *publisher, int timeout_ms, struct clusterd_error *error);
 /* Ends the stream, and flushes. With CLUSTERD_SLOW_BLOCK it then blocks until each subscriber has left, or its machine has acknowledged
  * everything. CLUSTERD_ERR_IO: a subscriber was dropped meanwhile, because its machine stopped answering; CLUSTERD_ERR_TIMEOUT. */
@@ -159,14 +160,17 @@ struct clusterd_subscriber_options {
 	int wanted;            /* enum clusterd_wanted */
 	bool keeper;           /* `topic` is a keeper: one of its workers is used, another one each time */
 	bool wait;             /* for the topic to be there; else CLUSTERD_ERR_NOT_FOUND when it is not */
-	uint64_t from;         /* the first epoch; CLUSTERD_FROM_NOW: the first one that begins from now on */
+	uint64_t from;         /* the first epoch; CLUSTERD_FROM_NOW: the first one that begins from now on, which is the very
+	                          first of a publisher that starts later */
 	size_t held_max;       /* bytes of epochs that are not complete; of more, epochs are missed. 0: 64 MiB */
 	clusterd_message_came *came;
 	clusterd_subscriber_told *told; /* may be NULL */
 	void *context;
+	uint64_t life;         /* `from` counts the epochs of this clusterd_subscriber_life. Any other publisher is reported as RESTARTED,
+	                          and read from its first epoch. With 0, `from` applies to whichever publisher is found. */
 };
 #define CLUSTERD_SUBSCRIBER_OPTIONS \
-	{sizeof(struct clusterd_subscriber_options), NULL, NULL, NULL, false, 0, false, false, CLUSTERD_FROM_NOW, 0, NULL, NULL, NULL}
+	{sizeof(struct clusterd_subscriber_options), NULL, NULL, NULL, false, 0, false, false, CLUSTERD_FROM_NOW, 0, NULL, NULL, NULL, 0}
 
 struct clusterd_subscriber;
 
@@ -177,6 +181,9 @@ void clusterd_subscriber_destroy(struct clusterd_subscriber *subscriber);
 /* Nothing is read until it goes on; the publisher deals with it as with one that is slow. */
 void clusterd_subscriber_pause(struct clusterd_subscriber *subscriber, bool pause);
 uint64_t clusterd_subscriber_frontier(const struct clusterd_subscriber *subscriber);
+/* Identifies the run of epochs that this part's messages now come from. With a message's `time`, it is a position to resume from.
+ * Call it from `came`. It returns 0 for a part that the subscriber does not have. */
+uint64_t clusterd_subscriber_life(const struct clusterd_subscriber *subscriber, uint32_t part);
 /* 0 if each part has ended, or is connected to the publisher that the cluster lists and whose machine answers. Otherwise what the
  * subscriber has may be out of date. CLUSTERD_ERR_EXPIRED: a publisher is gone without ending its part, so messages may be missing;
  * CLUSTERD_ERR_NOT_FOUND: a part has had no publisher since the subscription began; CLUSTERD_ERR_CLOSED: any other reason.

@@ -172,6 +172,7 @@
 	X(GET_PUBLICATION_KEYS, READ, THIS_NODE, WRITE, never, request_get_publication_keys, ) \
 	X(GET_STREAM_TICKET, READ, THIS_NODE, READ, never, request_get_stream_ticket, ) \
 	X(GET_SERVICE_TICKET, READ, THIS_NODE, WRITE, never, request_get_service_ticket, ) \
+	X(AWAIT_PUBLISHERS, READ, LEADER, READ, always, request_await_publishers, ) \
 	X(WATCH_TOPIC, READ, CONSISTENT, READ, always, request_watch_topic, )
 /* clang-format on */
 

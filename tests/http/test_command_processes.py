@@ -162,13 +162,13 @@ class CommandProcesses(FileTest):
 
     def test_announce(self):
         table = {name: row for name, row in TABLE.items() if row.announce != "server"}
-        directories = self.stop_clusterctl("announce", "service", "announce", table=table)
+        directories = self.stop_clusterctl("announce", "service", "announce", "--tagged", table=table)
         for name in ("stubborn", "stubborn_child"):
             self.assertEqual((directories[name] / "signals").read_text(), "\n")
 
     def test_announce_signals_a_server_at_once(self):
         table = {name: row for name, row in TABLE.items() if row.announce == "server"}
-        directories = self.stop_clusterctl("announce", "service", "announce", grace="1h", table=table)
+        directories = self.stop_clusterctl("announce", "service", "announce", "--tagged", grace="1h", table=table)
         for name, directory in directories.items():
             self.assertNotIn("other processes", (directory / "errors").read_text(), name)
         for name in ("substitution", "shell_substitution"):
@@ -177,7 +177,7 @@ class CommandProcesses(FileTest):
     def test_announce_lets_a_server_without_a_handler_end_with_its_input(self):
         row = TABLE["plain"]._replace(command="trap : TERM; {}; true")
         directory, command = self.command("input", row, 'cd "$1"; touch began; cat; sleep 0.5; touch saved')
-        process = self.clusterctl("service", "announce", "input", "--grace", "1h", "--", *command)
+        process = self.clusterctl("service", "announce", "input", "--tagged", "--grace", "1h", "--", *command)
         until((directory / "began").exists)
         process.terminate()
         process.wait(30 * SLOWNESS)
@@ -187,7 +187,7 @@ class CommandProcesses(FileTest):
         helper = "trap 'exit 1' TERM; touch $0/ready; cat >$0/part; sleep 0.5; mv $0/part $0/log"
         row = TABLE["plain"]._replace(command=f"exec {{}} 3> >({helper})")
         directory, command = self.command("helper", row, SERVER)
-        process = self.clusterctl("service", "announce", "helper", "--grace", "1h", "--", *command)
+        process = self.clusterctl("service", "announce", "helper", "--tagged", "--grace", "1h", "--", *command)
         until(lambda: (directory / "began").exists() and (directory / "ready").exists())
         process.terminate()
         process.wait(30 * SLOWNESS)
@@ -197,7 +197,7 @@ class CommandProcesses(FileTest):
         row = TABLE["plain"]._replace(
             command="STUBBORN=1 {} >/dev/null & until [ -e $0/began ]; do sleep 0.1; done; exit 3")
         directory, command = self.command("crash", row, SERVER)
-        process = self.clusterctl("service", "announce", "crash", "--grace", "100ms", "--", *command)
+        process = self.clusterctl("service", "announce", "crash", "--tagged", "--grace", "100ms", "--", *command)
         self.assertEqual(process.wait(30 * SLOWNESS), 3)
         until((directory / "signals").exists)
 

@@ -157,10 +157,10 @@ class GeneratedPartitions(ClientsTest):
 
     def kill_leaders(self, seed: int) -> None:
         dice, name = random.Random(seed), f"elected_{seed}"
-        announce = CLUSTERCTL, "--data-dir", str(self.node.directory), "service", "announce", name, "--", "sed", "-u"
+        announce = CLUSTERCTL, "--data-dir", str(self.node.directory), "service", "announce", name, "--each", "--"
         candidates = {
             word: self.spawn("election", "campaign", name, "--ttl", f"{5 * SLOWNESS}s",
-                             "--", *announce, f"s/.*/{word}/")
+                             "--", *announce, "echo", word)
             for word in ("one", "two", "three")
         }
 

@@ -97,7 +97,7 @@ class Handover(ClientsTest):
         stays = self.script("trap '' TERM; touch stays; await never")
         publisher = self.spawn("topic", "publish", "stays", "--grace", "100ms", *stays)
         script = self.script("read a; touch asked; cat")
-        service = self.spawn("service", "announce", "mute", "--grace", "100ms", *script)
+        service = self.spawn("service", "announce", "mute", "--tagged", "--grace", "100ms", *script)
         caller = self.spawn("service", "call", "mute", "1", "--wait")
         until(lambda: self.has("stays") and self.has("asked"))
         for stopped in publisher, service:
@@ -109,13 +109,14 @@ class Handover(ClientsTest):
             self.assertEqual(self.spawn("topic", "publish", "x", *wrong).finish(), 2)
 
     def test_a_stopped_service_answers_beside_its_successor(self):
-        slow = self.script("sleep 300 & echo $! >helper; read line; touch busy; await reply; echo old; cat")
-        holder = self.spawn(*self.under("lock", "slow"), "service", "announce", "slow", "--grace", "1m", *slow)
+        slow = self.script("sleep 300 & echo $! >helper; read id _; touch busy; await reply; echo $id old; cat")
+        announce = "service", "announce", "slow", "--tagged", "--grace", "1m"
+        holder = self.spawn(*self.under("lock", "slow"), *announce, *slow)
         caller = self.spawn("service", "call", "slow", "1", "--wait", "--timeout", "2m")
         until(lambda: self.has("busy"))
         holder.process.terminate()  # The lock signals its whole process group.
         until(lambda: not self.node.sql("SELECT id FROM topic WHERE name = 'slow'"))
-        self.spawn("service", "announce", "slow", "--", "sed", "-u", "s/.*/new/")
+        self.spawn("service", "announce", "slow", "--each", "--", "echo", "new")
         self.assertEqual(self.ctl("service", "call", "slow", "2", "--wait"), "new\n")
         self.assertNotEqual(self.node.ctl("lock", "slow", "--wait", "1s", "--", "true").returncode, 0)
         (self.root / "reply").touch()
@@ -123,7 +124,7 @@ class Handover(ClientsTest):
         self.assertFalse(Path("/proc", (self.root / "helper").read_text().strip()).exists())
 
     def test_no_call_fails_during_a_stop(self):
-        announce = *self.under("lock", "busy"), "service", "announce", "busy", "--", "cat"
+        announce = *self.under("lock", "busy"), "service", "announce", "busy", "--tagged", "--", "cat"
         serving = self.spawn(*announce)
         for _ in range(10):
             self.ctl("service", "call", "busy", "1", "--wait")
@@ -135,11 +136,11 @@ class Handover(ClientsTest):
 
     def test_the_exit_code_of_a_service_is_its_command_s(self):
         for command, code in (self.script("exit 137"), 137), (self.script("kill -9 $$"), 1), (("--", "/"), 127):
-            self.assertEqual(self.spawn("service", "announce", "ends", *command).finish(), code)
+            self.assertEqual(self.spawn("service", "announce", "ends", "--tagged", *command).finish(), code)
 
     def test_a_holder_waits_for_the_name(self):
         for holder in ("lock", "one"), ("election", "campaign", "one"):
-            for words in ("service", "announce", "taken"), ("topic", "publish", "taken"):
+            for words in ("service", "announce", "taken", "--tagged"), ("topic", "publish", "taken"):
                 owner = self.spawn(*words, "--", "cat")
                 until(owner.err.read_text)
                 self.assertEqual(self.spawn(*words, *self.script("touch started")).finish(), 1)
@@ -151,8 +152,8 @@ class Handover(ClientsTest):
                 (self.root / "started").unlink()
 
     def test_the_wait_ends_with_the_lock(self):
-        until(self.spawn("service", "announce", "held", "--", "cat").err.read_text)
-        announce = f"{CLUSTERCTL} --data-dir {self.node.directory} service announce held -- cat 2>left.log"
+        until(self.spawn("service", "announce", "held", "--tagged", "--", "cat").err.read_text)
+        announce = f"{CLUSTERCTL} --data-dir {self.node.directory} service announce held --tagged -- cat 2>left.log"
         holder = self.spawn("lock", "brief", *self.script(f"({announce}; echo $? >left) & echo $$ >shell; await never"))
         until(lambda: self.has("left.log") and "waiting" in (self.root / "left.log").read_text())
         os.kill(int((self.root / "shell").read_text()), signal.SIGKILL)

@@ -18,6 +18,9 @@ struct finder {
 	bool is_part;
 	int kind;
 	bool wait;
+	bool notes_absence;
+	bool was_absent;  /* The first lookup has found nothing. */
+	bool placed_once; /* The handler has had the publishers of the first answer. */
 	bool wants_session;
 	bool found;
 	uint64_t subscribed; /* the topic's id */
@@ -113,6 +116,7 @@ static bool place(struct finder *finder, const struct clusterd_reply *reply, con
 		if (finder->kind == CLUSTERD_TOPIC_KEEPER)
 			break; /* the first one is to be used */
 	}
+	finder->placed_once = true;
 	return true;
 }
 
@@ -162,6 +166,10 @@ static void subscribed(void *context, struct clusterd_reply *reply, const struct
 	struct clusterd_topic topic = {0};
 	int code = error != NULL ? error->code : clusterd_reply_topic(reply, &topic) ? 0 : CLUSTERD_ERR_NOT_FOUND;
 	finder->request = NULL;
+	if (code == CLUSTERD_ERR_NOT_FOUND && finder->notes_absence && finder->was_absent && !finder->found) {
+		fail(finder, ERR_EXPIRED, "the publisher has left before this subscriber could connect, so all its messages were missed");
+		return;
+	}
 	if (code == CLUSTERD_ERR_EXPIRED || (code == CLUSTERD_ERR_NOT_FOUND && waits(finder))) {
 		try_later(finder);
 		return;
@@ -220,6 +228,11 @@ static void looked_up(void *context, struct clusterd_reply *reply, const struct 
 	finder->request = NULL;
 	if (error != NULL && error->code == CLUSTERD_ERR_NOT_FOUND)
 		forget_places(finder);
+	if (error != NULL && error->code == CLUSTERD_ERR_NOT_FOUND && finder->wait && !finder->found && !finder->was_absent) {
+		finder->was_absent = true;
+		timers_set(&finder->client->base.timers, &finder->timer, finder->client->base.now);
+		return;
+	}
 	if (error != NULL && error->code != CLUSTERD_ERR_TIMEOUT &&
 	    (error->code != CLUSTERD_ERR_NOT_FOUND || !waits(finder)))
 		fail(finder, error->code, error->text);
@@ -231,6 +244,13 @@ static void looked_up(void *context, struct clusterd_reply *reply, const struct 
 		subscribe(finder);
 }
 
+static bool lookup_waits(const struct finder *finder)
+{
+	if (finder->notes_absence && !finder->found && !finder->was_absent)
+		return false;
+	return waits(finder) && !lists_any(finder);
+}
+
 static void time_has_come(void *context)
 {
 	struct finder *finder = context;
@@ -239,10 +259,15 @@ static void time_has_come(void *context)
 	if (finder->wants_session && finder->session == NULL)
 		finder->session = clusterd_session_create(finder->client, 0, session_changed, finder);
 	else if (finder->kind == CLUSTERD_TOPIC_KEEPER || waits(finder))
-		finder->request = clusterd_topic_lookup_begin(finder->client, finder->topic, waits(finder) && !lists_any(finder),
+		finder->request = clusterd_topic_lookup_begin(finder->client, finder->topic, lookup_waits(finder),
 		                                              CLUSTERD_NO_TIMEOUT, looked_up, finder);
 	else
 		subscribe(finder);
+}
+
+bool finder_has_waited(const struct finder *finder)
+{
+	return finder->notes_absence && (finder->was_absent || finder->placed_once);
 }
 
 uint64_t finder_session(const struct finder *finder)
@@ -281,6 +306,7 @@ struct finder *finder_create(struct clusterd_client *client, const struct finder
 	finder->schema = mem_string(options->schema);
 	finder->kind = options->kind;
 	finder->wait = options->wait;
+	finder->notes_absence = options->notes_absence;
 	finder->wants_session = options->kind == CLUSTERD_TOPIC_KEEPER && options->lasting;
 	finder->handler = handler;
 	finder->context = context;

@@ -20,6 +20,7 @@ struct finder_options {
 	int kind;           /* enum clusterd_topic_kind */
 	const char *schema; /* NULL: any */
 	bool wait;          /* for it to be there */
+	bool notes_absence; /* The finder first asks without waiting, so that finder_has_waited can tell. */
 	bool lasting;       /* of a keeper: open a session, by which its worker can tell that this program is gone */
 };
 
@@ -29,6 +30,8 @@ struct finder *finder_create(struct clusterd_client *client, const struct finder
 void finder_destroy(struct finder *finder); /* NULL is fine */
 /* Of a keeper: another worker is wanted, soon. */
 void finder_turn(struct finder *finder);
+/* In a call of `placed`: whether that publisher has come after the finder first asked. */
+bool finder_has_waited(const struct finder *finder);
 uint64_t finder_session(const struct finder *finder); /* its id; 0: there is none at present */
 /* Whether the cluster listed a publisher of this part when it last answered. */
 bool finder_lists(const struct finder *finder, uint32_t part);

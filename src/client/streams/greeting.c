@@ -77,7 +77,7 @@ static int take_hello(struct greeting *greeting, const Clusterd__Stream__Hello *
 	int code = check_hello(config, hello, error);
 	if (code != 0)
 		return code;
-	greeting->from = hello->life == 0 || hello->life == config->life ? hello->from : STREAM_FROM_NOW;
+	greeting->from = hello->life == 0 || hello->life == config->life ? hello->from : 0;
 	greeting->session = hello->session;
 	greeting->subscriber = hello->subscriber;
 	greeting->no_state = hello->no_state != 0;

@@ -55,10 +55,19 @@ static void use_channel(struct intake *intake, struct channel *take_channel, str
 		channel_watch(take_channel, EPOLLIN);
 }
 
+/* Returns the first epoch that the subscriber expects, or CLUSTERD_FROM_NOW. */
+static uint64_t first_due(const struct intake *intake)
+{
+	uint64_t from = intake->subscriber->options.from;
+	if (intake->started || intake->follows_restart)
+		return intake->epochs.from;
+	return from == CLUSTERD_FROM_NOW && intake->awaited ? 0 : from;
+}
+
 static void update_greeting(struct intake *intake)
 {
 	const struct clusterd_subscriber *subscriber = intake->subscriber;
-	intake->config.from = intake->started ? intake->epochs.from : subscriber->options.from;
+	intake->config.from = first_due(intake);
 	intake->config.session = subscriber->finder != NULL ? finder_session(subscriber->finder) : 0;
 }
 
@@ -203,9 +212,10 @@ static void end(struct intake *intake)
 static void take_start(struct intake *intake, uint64_t from)
 {
 	const struct clusterd_subscriber_options *options = &intake->subscriber->options;
-	bool resumes = intake->started || intake->follows_restart;
-	uint64_t due = resumes ? intake->epochs.from : options->from;
-	bool gap = options->wanted != CLUSTERD_STATE && (resumes || options->from != CLUSTERD_FROM_NOW) && due < from;
+	uint64_t due = first_due(intake);
+	bool gap = options->wanted != CLUSTERD_STATE && due != CLUSTERD_FROM_NOW && due < from;
+	if (intake->subscriber->state_complete != NULL && options->collection && options->wanted != CLUSTERD_CHANGES)
+		intake->subscriber->state_complete(options->context, intake->part);
 	intake->started = intake->current = true;
 	intake->pause = 0;
 	epochs_start(&intake->epochs, from);
@@ -344,10 +354,11 @@ static void intake_ready(void *context, uint32_t events)
 static void restarted(struct intake *intake)
 {
 	struct clusterd_subscriber *subscriber = intake->subscriber;
-	uint64_t incomplete = intake->epochs.from;
+	bool has_position = subscriber->options.life != 0;
+	uint64_t incomplete = has_position ? first_due(intake) : intake->epochs.from;
 	intake->started = false;
 	intake->reached = 0;
-	intake->follows_restart = subscriber->finder != NULL && !subscriber->options.keeper;
+	intake->follows_restart = has_position || (subscriber->finder != NULL && !subscriber->options.keeper);
 	epochs_start(&intake->epochs, 0);
 	subscriber_look_at_frontier(subscriber, true);
 	subscriber_tell(subscriber, (struct clusterd_subscriber_news){.event = CLUSTERD_SUBSCRIBER_RESTARTED,
@@ -448,6 +459,8 @@ void intake_place(struct intake *intake, const char *address, uint64_t allocatio
 {
 	struct link_base *base = &intake->subscriber->client->base;
 	note_publication(intake, address);
+	if (!intake->started && intake->subscriber->finder != NULL && intake->address == NULL)
+		intake->awaited = finder_has_waited(intake->subscriber->finder);
 	if (intake->address == NULL || strcmp(intake->address, address) != 0 ||
 	    intake->visitor.allocation != allocation) {
 		intake->visitor.allocation = allocation;
@@ -494,9 +507,9 @@ void intake_init(struct intake *intake, struct clusterd_subscriber *subscriber, 
 		.name = subscriber->client->base.name,
 		.no_state = options->wanted == CLUSTERD_CHANGES,
 		.no_changes = options->wanted == CLUSTERD_STATE,
+		.life = options->life,
+		.subscriber = subscriber->id,
 	};
-	if (channel_draw(&intake->config.subscriber, sizeof intake->config.subscriber, NULL) != 0)
-		intake->config.subscriber = 0;
 }
 
 void intake_finish(struct intake *intake)

@@ -15,6 +15,7 @@ struct listing {
 	struct clusterd_request *request;
 	struct clusterd_request *probe;
 	uint64_t publication; /* the id that it last had */
+	const Clusterd__Wire__Published *published; /* It is valid only while `told` reports the publication. */
 	bool unreachable; /* from some machines of the cluster, by default */
 	struct timer timer; /* to try again */
 	listing_told *told;
@@ -38,8 +39,11 @@ static void try_later(struct listing *listing, const struct clusterd_error *erro
 static void published(void *context, struct clusterd_reply *reply, const struct clusterd_error *error)
 {
 	struct listing *listing = context;
-	if (error == NULL)
+	if (error == NULL) {
+		bool has_body = reply->response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_PUBLISHED;
 		listing->publication = clusterd_reply_id(reply);
+		listing->published = has_body ? reply->response->published : NULL;
+	}
 	listing->request = NULL;
 	if (error == NULL)
 		listing->told(listing->context, NULL);
@@ -79,6 +83,12 @@ static void probed(void *context, struct clusterd_reply *reply, const struct err
 	listing->probe = NULL;
 	listing->unreachable = error == NULL &&
 	                       slice_is(probe_member(buffer_slice(&reply->payload), PROBE_SEVERAL_MACHINES), "true");
+}
+
+size_t listing_subscribers(const struct listing *listing, const uint64_t **ret_subscribers)
+{
+	*ret_subscribers = listing->published != NULL ? listing->published->subscribers : NULL;
+	return listing->published != NULL ? listing->published->n_subscribers : 0;
 }
 
 const char *listing_warning(const struct listing *listing)

@@ -12,6 +12,8 @@ typedef void listing_told(void *context, const struct error *error);
 /* `options` is copied. */
 struct listing *listing_create(struct clusterd_client *client, const struct clusterd_publish_options *options, bool default_address,
                                listing_told *told, void *context);
+/* The subscribers that were waiting for the publication. They are valid only while `told` reports it. */
+size_t listing_subscribers(const struct listing *listing, const uint64_t **ret_subscribers);
 const char *listing_warning(const struct listing *listing); /* see clusterd_publisher_warning; NULL is fine */
 /* Blocks to ask whether the cluster lists a later publisher in its place. false also if no node answers in time. */
 bool listing_is_replaced(struct listing *listing, int timeout_ms);

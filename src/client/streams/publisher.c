@@ -57,11 +57,6 @@ static bool tell(struct clusterd_publisher *publisher, bool ready)
 	return tell_of(publisher, ready, false, NULL);
 }
 
-static void listed(void *context, const struct error *error)
-{
-	tell_of(context, false, error == NULL, error);
-}
-
 /* --- feeds --------------------------------------------------------------------------------------------------------- */
 
 static void send_soon(struct clusterd_publisher *publisher)
@@ -70,6 +65,41 @@ static void send_soon(struct clusterd_publisher *publisher)
 	publisher->drained = false;
 	if (publisher->timer.place == 0)
 		timers_set(&base->timers, &publisher->timer, base->now);
+}
+
+static void listed(void *context, const struct error *error)
+{
+	struct clusterd_publisher *publisher = context;
+	const uint64_t *subscribers;
+	publisher->listing_failed = error != NULL;
+	if (error == NULL) {
+		size_t count = listing_subscribers(publisher->listing, &subscribers);
+		audience_name(&publisher->audience, subscribers, count);
+	}
+	send_soon(publisher);
+	tell_of(publisher, false, error == NULL, error);
+}
+
+static void give_up_audience(void *context)
+{
+	struct clusterd_publisher *publisher = context;
+	if (publisher->audience.named)
+		publisher->absent = publisher->audience.count;
+	audience_finish(&publisher->audience);
+	send_soon(publisher);
+}
+
+static bool expects_audience(const struct clusterd_publisher *publisher)
+{
+	const struct audience *audience = &publisher->audience;
+	return audience->backlog != NULL && (audience->named || (publisher->listing != NULL && !publisher->listing_failed));
+}
+
+static void limit_wait_for_audience(struct clusterd_publisher *publisher)
+{
+	struct link_base *base = &publisher->client->base;
+	if (expects_audience(publisher) && publisher->audience_timer.place == 0)
+		timers_set(&base->timers, &publisher->audience_timer, timers_now() + AUDIENCE_WAIT_MS);
 }
 
 static bool shares_subscriber(const struct feed *feed)
@@ -162,7 +192,7 @@ static void look(struct clusterd_publisher *publisher)
 	if (publisher->frontier != publisher->backlog.frontier && publisher_has_room(publisher, 1))
 		catch_up(publisher);
 	publisher->drained = publisher->frontier == publisher->backlog.frontier &&
-	                     backlog_unsealed(&publisher->backlog) == 0;
+	                     backlog_unsealed(&publisher->backlog) == 0 && !expects_audience(publisher);
 	TAILQ_FOREACH (feed, &publisher->feeds, entry)
 		publisher->drained = publisher->drained && !feed_has_more(feed);
 	if (!publisher->blocked || !publisher_has_room(publisher, 1))
@@ -220,7 +250,12 @@ static int take_guest(void *context, const struct greeting *greeting, struct cha
 		publisher->subscriber_count++;
 		publisher->admitted++;
 	}
-	backlog_join(&publisher->backlog, &feed->cursor, publisher->state != NULL ? STREAM_FROM_NOW : greeting->from);
+	uint64_t from = publisher->state != NULL ? STREAM_FROM_NOW : greeting->from;
+	bool has_waited = expects_audience(publisher) && audience_expects(&publisher->audience, greeting->subscriber);
+	if (from == STREAM_FROM_NOW && state == NULL && has_waited)
+		from = 0;
+	backlog_join(&publisher->backlog, &feed->cursor, from);
+	audience_arrived(&publisher->audience, greeting->subscriber);
 	if (state != NULL) {
 		backlog_restart(&publisher->backlog, &feed->cursor, state);
 		backlog_state_release(state);
@@ -316,6 +351,14 @@ bool publisher_has_room(struct clusterd_publisher *publisher, size_t size)
 	/* What is left of it is too little: who asks for less is not to believe that there is some. */
 	publisher->room = 0;
 	push(publisher);
+	if (publisher->audience.backlog != NULL && backlog_size(&publisher->backlog) < limit) {
+		most = (size_t)backlog_size(&publisher->backlog);
+	} else if (expects_audience(publisher) && publisher->options.slow == CLUSTERD_SLOW_BLOCK) {
+		limit_wait_for_audience(publisher);
+		return false;
+	} else {
+		audience_finish(&publisher->audience);
+	}
 	for (feed = TAILQ_FIRST(&publisher->feeds); feed != NULL; feed = next) {
 		size_t lag = backlog_lag(&publisher->backlog, &feed->cursor) - burst_left(feed);
 		next = TAILQ_NEXT(feed, entry);
@@ -455,6 +498,7 @@ int publisher_create(struct clusterd_client *client, const struct clusterd_publi
 	publisher->state_context = state_context;
 	publisher->type = state != NULL ? STREAM_CHANGES : STREAM_DATA;
 	publisher->timer = (struct timer){.call = send_what_is_there, .context = publisher};
+	publisher->audience_timer = (struct timer){.call = give_up_audience, .context = publisher};
 	publisher->drained = true;
 	TAILQ_INIT(&publisher->feeds);
 	client_look_at_clock(client);
@@ -465,6 +509,8 @@ int publisher_create(struct clusterd_client *client, const struct clusterd_publi
 	}
 	backlog_init(&publisher->backlog, known.kept_size);
 	client->users++;
+	if (!known.unlisted && kind != CLUSTERD_TOPIC_KEEPER)
+		audience_init(&publisher->audience, &publisher->backlog);
 	if (!known.unlisted)
 		list(publisher, &known, kind);
 	*ret_publisher = publisher;
@@ -488,6 +534,8 @@ void clusterd_publisher_destroy(struct clusterd_publisher *publisher)
 	while (!TAILQ_EMPTY(&publisher->feeds))
 		feed_end(TAILQ_FIRST(&publisher->feeds));
 	timers_set(&publisher->client->base.timers, &publisher->timer, MSEC_NEVER);
+	timers_set(&publisher->client->base.timers, &publisher->audience_timer, MSEC_NEVER);
+	audience_finish(&publisher->audience);
 	door_close(publisher->door);
 	backlog_finish(&publisher->backlog);
 	publisher->client->users--;
@@ -543,6 +591,7 @@ int clusterd_publisher_flush(struct clusterd_publisher *publisher, int timeout_m
 	struct error failure;
 	client_look_at_clock(client);
 	send_soon(publisher);
+	limit_wait_for_audience(publisher);
 	int code = client_turn_until(client, &publisher->drained, client_deadline(client, timeout_ms), &failure);
 	if (code == ERR_TIMEOUT)
 		error_set(&failure, code, "timed out waiting for subscribers to receive all messages");

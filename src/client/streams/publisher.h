@@ -2,6 +2,7 @@
 #ifndef CLUSTERD_CLIENT_STREAMS_PUBLISHER_H
 #define CLUSTERD_CLIENT_STREAMS_PUBLISHER_H
 
+#include "client/streams/audience.h"
 #include "client/streams/backlog.h"
 #include "client/client.h"
 #include "client/clusterd_streams.h"
@@ -22,6 +23,10 @@ struct clusterd_publisher {
 	struct door *door;
 	struct listing *listing; /* NULL: the cluster is not told */
 	struct backlog backlog;
+	struct audience audience;
+	struct timer audience_timer; /* It runs from the moment that the audience first holds the publisher up. */
+	bool listing_failed;         /* The last attempt has failed, so no list of waiting subscribers is on its way. */
+	size_t absent;               /* So many waiting subscribers have not connected in time. */
 	enum stream_frame_type type; /* STREAM_DATA or STREAM_CHANGES */
 	TAILQ_HEAD(feed_list, feed) feeds;
 	size_t feed_count;

@@ -9,6 +9,7 @@
 
 static void subscriber_free(struct clusterd_subscriber *subscriber)
 {
+	interest_finish(&subscriber->interest);
 	finder_destroy(subscriber->finder);
 	for (size_t i = 0; i < subscriber->intake_count; i++)
 		intake_finish(&subscriber->intakes[i]);
@@ -39,6 +40,7 @@ void subscriber_fail(struct clusterd_subscriber *subscriber, const struct error 
 {
 	struct clusterd_error public;
 	client_say(&public, error);
+	interest_finish(&subscriber->interest);
 	subscriber_tell(subscriber,
 	                (struct clusterd_subscriber_news){.event = CLUSTERD_SUBSCRIBER_FAILED, .error = &public});
 	subscriber->failed = true;
@@ -52,6 +54,8 @@ void subscriber_look_at_frontier(struct clusterd_subscriber *subscriber, bool ba
 		uint64_t at = intake->started ? intake->epochs.from : 0;
 		frontier = at < frontier ? at : frontier;
 	}
+	if (frontier == CLUSTERD_TIME_END)
+		interest_finish(&subscriber->interest);
 	bool moved = frontier > subscriber->frontier;
 	if (moved || back)
 		subscriber->frontier = frontier;
@@ -106,8 +110,11 @@ static void find(struct clusterd_subscriber *subscriber)
 	                                      : CLUSTERD_TOPIC_STREAM,
 		.schema = options->schema,
 		.wait = options->wait,
+		.notes_absence = !options->keeper,
 		.lasting = options->wanted != CLUSTERD_STATE,
 	};
+	if (!options->keeper && subscriber->id != 0)
+		interest_init(&subscriber->interest, subscriber->client, options->topic, subscriber->id);
 	subscriber->finder = finder_create(subscriber->client, &wanted, &finder_handler, subscriber);
 }
 
@@ -129,6 +136,8 @@ static int check(const struct clusterd_subscriber_options *options, struct error
 	if (options->wanted < CLUSTERD_STATE_AND_CHANGES || options->wanted > CLUSTERD_CHANGES)
 		return error_set(error, ERR_INVALID, "invalid value %d for the subscriber option `wanted`",
 		                 options->wanted);
+	if (options->life != 0 && (options->from == CLUSTERD_FROM_NOW || options->collection || options->keeper))
+		return error_set(error, ERR_INVALID, "the subscriber option `life` requires `from` and a stream");
 	return options->address != NULL ? address_check(options->address, error) : 0;
 }
 
@@ -149,6 +158,8 @@ int clusterd_subscriber_create(struct clusterd_client *client, const struct clus
 	subscriber->options.collection = known.collection || known.keeper;
 	if (known.held_max == 0)
 		subscriber->options.held_max = SUBSCRIBER_HELD_DEFAULT;
+	if (channel_draw(&subscriber->id, sizeof subscriber->id, NULL) != 0)
+		subscriber->id = 0;
 	client_look_at_clock(client);
 	client->users++;
 	if (known.address != NULL) {
@@ -185,6 +196,13 @@ void clusterd_subscriber_pause(struct clusterd_subscriber *subscriber, bool paus
 uint64_t clusterd_subscriber_frontier(const struct clusterd_subscriber *subscriber)
 {
 	return subscriber->frontier;
+}
+
+uint64_t clusterd_subscriber_life(const struct clusterd_subscriber *subscriber, uint32_t part)
+{
+	size_t index = subscriber->intake_count > 1 ? part : 0;
+	bool has_part = index < subscriber->intake_count && subscriber->intakes[index].part == part;
+	return has_part ? subscriber->intakes[index].config.life : 0;
 }
 
 /* In rising order of importance. */

@@ -6,6 +6,7 @@
 #include "client/clusterd_streams.h"
 #include "client/streams/epochs.h"
 #include "client/streams/finder.h"
+#include "client/streams/interest.h"
 #include "client/streams/standby.h"
 #include "client/streams/visit.h"
 
@@ -34,6 +35,7 @@ struct intake {
 	uint64_t reached; /* the first epoch that has not arrived, also after the end */
 	bool current;  /* this connection has brought the whole state, if any, and where the epochs begin */
 	bool follows_restart; /* its publisher is the listed successor of another, so all epochs from 0 were due */
+	bool awaited;         /* It had no publisher when the subscription began, so all epochs of the first one are due. */
 	bool superseded;      /* the cluster lists another publisher than the connected one */
 	size_t drained;       /* bytes that were read since then */
 	struct timer move;    /* to leave the superseded publisher */
@@ -48,6 +50,10 @@ struct clusterd_subscriber {
 	struct clusterd_client *client;
 	struct clusterd_subscriber_options options; /* texts are its own */
 	struct finder *finder;                      /* NULL: the address is known */
+	uint64_t id;                                /* It is random, or 0 if none could be drawn. */
+	struct interest interest;
+	/* If set, this is called with the options' context when the state that a reset has announced is complete. */
+	void (*state_complete)(void *context, uint32_t part);
 	struct intake *intakes;
 	size_t intake_count;
 	uint64_t frontier;

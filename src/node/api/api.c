@@ -114,6 +114,7 @@ static void check_transfer(struct node *node)
 void api_turn(struct node *node, msec now)
 {
 	check_transfer(node);
+	topics_turn(node);
 	credentials_turn(node);
 	tokens_turn(node, now);
 	if (!node->failed)

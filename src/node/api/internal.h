@@ -101,6 +101,8 @@ void requests_look_again(
 /* requests_topics.c */
 /* Answers it, or it waits again; `late`: it is to be answered. */
 void topics_go_on(struct node *node, struct waiter *take_waiter, bool late);
+/* Sends the subscribers that await publishers to the next leader, once this node no longer leads. */
+void topics_turn(struct node *node);
 
 /* status.c */
 const char *status_state(const struct node *node); /* inactive, primary or secondary; who is ready is not inactive */

@@ -28,6 +28,7 @@ enum wait_kind {
 	WAIT_JOB,      /* of (job, 1: until it runs, 0: until it has ended) */
 	WAIT_TOPIC,    /* of (hash of the topic, its size): until its version is another */
 	WAIT_LOOKUP,   /* of (hash of the topic, its size): until what is looked up is there */
+	WAIT_PUBLISHERS, /* of (hash of the topic, its size): until this node leads no more. `more` is the subscriber, `text` its topic */
 	WAIT_CATALOG,  /* of (0, 0): until rows of the catalog have changed. (1, 0): its time is up, but a commit comes first */
 	WAIT_LEADER,   /* until this node leads no more */
 	WAIT_CHANGE,   /* of (1: the members, 0: this node): until there is something new to say */

@@ -24,7 +24,7 @@ start c --role agent --join "$(address_of a)" --outbound-only
 until_true "three machines form a cluster" agree a b c
 at() { inside "$1" "$CLUSTERCTL" --data-dir "$1" --timeout $((60 * slowness))s "${@:2}" 2>&1; }
 
-launch b "$CLUSTERCTL" --data-dir b service announce echo --reachable -- cat 2>echo.log &
+launch b "$CLUSTERCTL" --data-dir b service announce echo --tagged --reachable -- cat 2>echo.log &
 same "a service behind NAT answers" "$(at a service call echo 1 --wait)" 1
 has "at its node's public address" "$(cat echo.log)" "announced at $public:"
 has "a program in another network is refused" \

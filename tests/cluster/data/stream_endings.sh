@@ -49,15 +49,15 @@ spawn a pair topic publish pair --reachable --subscribers 2 <<<line
 spawn away pair_reader topic subscribe pair --wait
 spawn a killed topic publish killed --reachable <>quiet
 spawn b killed_reader topic subscribe killed --wait
-spawn cut mute service announce mute --listen "$(address_in cut):0" -- sed -un "w called"
+spawn cut mute service announce mute --tagged --listen "$(address_in cut):0" -- sed -un "w called"
 spawn b caller service call mute 1 --wait --timeout 1h
 spawn a stream topic publish stream <>quiet
 spawn a ending collection publish ending < <(line_after isolated >/dev/null)
-spawn a service service announce service -- cat
-spawn a kept service announce kept -- cat
+spawn a service service announce service --tagged -- cat
+spawn a kept service announce kept --tagged -- cat
 spawn a patient_stream topic publish patient_stream --keep-running <>quiet
 spawn a patient_ending collection publish patient_ending --keep-running < <(line_after isolated >/dev/null)
-spawn a patient_service service announce patient_service --keep-running -- cat
+spawn a patient_service service announce patient_service --tagged --keep-running -- cat
 replaced=({,patient_}{stream,ending,service}) frozen=()
 launch cut "$examples/leader" "$node" chair 100000 >leader.out 2>leader.log &
 process[leader]=$!
@@ -81,9 +81,9 @@ spawn a part topic publish parts --partition 1/2 --reachable <>quiet
 spawn b parts topic subscribe parts --wait
 says "a subscriber names the partition that it waits for" parts.log "no publisher of parts.0.*waiting"
 
-spawn a slow service announce slow --reachable --reply-timeout 3s -- sh -c 'until [ -e started ]; do sleep 0.2; done; exec cat'
+spawn a slow service announce slow --tagged --reachable -- sh -c 'until [ -e started ]; do sleep 0.2; done; exec cat'
 spawn b slow_call service call slow hello --wait --timeout 1h
-says "a program may start more slowly than it must reply" slow.log "waiting for it to start"
+says "a service is announced while its program starts" slow.log "announced at"
 touch started
 says "and answers the first call" slow_call.out hello
 
@@ -121,7 +121,7 @@ for name in "${replaced[@]}" kept; do until_true "$name has lost its name" unlis
 for kind in "" patient_; do
 	spawn a "new_${kind}stream" topic publish "${kind}stream" <>quiet
 	spawn a "new_${kind}ending" collection publish "${kind}ending" <>quiet
-	spawn a "new_${kind}service" service announce "${kind}service" -- cat
+	spawn a "new_${kind}service" service announce "${kind}service" --tagged -- cat
 done
 for name in "${replaced[@]}"; do says "$name has a successor" "new_$name.log" "ed at "; done
 kill -CONT "${frozen[@]}"

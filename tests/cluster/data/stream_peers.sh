@@ -45,13 +45,13 @@ until_true "a subscriber stops reading" is_full
 power_off gone
 spawn a second collection publish stock --keeper --reachable < <(repeat +second)
 
-spawn a local service announce local -- cat
+spawn a local service announce local --tagged -- cat
 until_true "the default address gets a warning" grep -qs "warning: .*loopback.*--reachable" local.log
-spawn b elsewhere service announce elsewhere --reachable -- cat
+spawn b elsewhere service announce elsewhere --tagged --reachable -- cat
 until_true "--reachable needs the node of its machine" grep -qs "use the node on this machine" elsewhere.log
 has "and excludes --listen" "$(at_b topic publish t --reachable --listen 127.0.0.1:0)" "cannot be used with"
-has "a reply timeout is checked" "$(at_b service announce s --reply-timeout 0s -- cat)" "must be a duration"
-spawn a echo service announce echo --reachable --reply-timeout 5s -- sed -u -e "/skip/w $work/skipped" -e /skip/d
+has "a reply timeout is checked" "$(at_b service announce s --tagged --reply-timeout 0s -- cat)" "must be a duration"
+spawn a echo service announce echo --tagged --reachable --reply-timeout 5s -- sed -u -e "/skip/w $work/skipped" -e /skip/d
 same "a reachable service answers another machine" "$(at_b service call echo 1 --wait)" 1
 same "and gets no warning" "$(grep -c warning echo.log)" 0
 at_b service call echo skip >skip.out &
@@ -64,14 +64,14 @@ has "and the first one an error" "$(cat skip.out)" "did not reply in time"
 
 named_job() { # REPLY UPDATE
 	job_file named "job named { type = service  update = {min_healthy: 0s, $2}
-	  exec = [\"$CLUSTERCTL\", \"service\", \"announce\", \"named\", \"--reachable\", \"--\", \"sed\", \"-u\", \"s/.*/$1/\"] }"
+	  exec = [\"$CLUSTERCTL\", \"service\", \"announce\", \"named\", \"--each\", \"--reachable\", \"--\", \"sed\", \"-u\", \"s/.*/$1/\"] }"
 	of a job run jobs/named.flow >>named.log 2>&1
 }
 replies() { [ "$(at_b service call named)" = "$1" ]; }
 named_job one "stop_first: true"
 until_true "a task announces a service" replies one
 has "a second task is told what to set" \
-	"$(CLUSTERD_SOCKET=b/clusterd.sock CLUSTERD_ALLOCATION=1 at_b service announce named -- cat)" "update = {stop_first: true}"
+	"$(CLUSTERD_SOCKET=b/clusterd.sock CLUSTERD_ALLOCATION=1 at_b service announce named --tagged -- cat)" "update = {stop_first: true}"
 named_job two "stop_first: true"
 until_true "with that, an update hands the name over" replies two
 

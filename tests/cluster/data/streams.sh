@@ -147,7 +147,8 @@ Who is held has said: $(cat "$work/still.log")"
 	exec 8>&-
 	ends "the publisher ($policy)" "$publisher"
 	ends "who moves" "$moves"
-	ends "who was held" "$still"
+	wait "$still"
+	same "who was held fails, because its output has a gap ($policy)" $? 1
 	same "who moves has all ($policy)" "$(grep -c missed "$work/moves.log") $(wc -l <"$work/moves")" "0 $((CHUNKS * 2000 + 1))"
 	same "who was held goes on ($policy)" "$(tail -n 1 "$work/still")" "the last"
 done
@@ -195,12 +196,12 @@ same "who subscribes to all sees all" "$(sort -n "$work/all" | tr '\n' ' ')" "$(
 same "and who to one, that" "$(tr '\n' ' ' <"$work/one")" "$(seq 3001 4000 | tr '\n' ' ')"
 
 # --- a service (23)
-talk service announce echo -- cat 2>"$work/echo.log" &
+talk service announce echo --tagged -- cat 2>"$work/echo.log" &
 echo=$!
 until_true "it is announced" says "$work/echo.log" '^announced at'
 same "an echo" "$(ask service call echo '{"n": 1}')" '{"n": 1}'
 open_pipe 4 mute
-talk service announce mute -- cat "$work/mute" 2>"$work/mute.log" & # which reads no request, and so answers none
+talk service announce mute --tagged -- cat "$work/mute" 2>"$work/mute.log" & # which reads no request, and so answers none
 mute=$!
 until_true "another one, which does not answer" says "$work/mute.log" '^announced at'
 launch - "$CLUSTERCTL" --address "$nodes" --timeout 1h service call mute 1 2>"$work/call.log" &

@@ -45,13 +45,13 @@ same "a signal's value comes from the input" "$(ctl workflow wait "$id")" '"pipe
 same "also with a start" "$(echo '"first"' | ctl workflow start Wait --key w --signal go --signal-value - --wait)" '"first"'
 has "a request reads it too" "$(echo '{' | ctl workflow request "$id" go - 2>&1)" "standard input is not valid JSON"
 has "but only once" "$(echo '{}' | ctl workflow start Wait --key v --args - --signal go --signal-value - 2>&1)" "only one value"
-"$CLUSTERCTL" --data-dir "$data" service announce mirror -- cat &
+"$CLUSTERCTL" --data-dir "$data" service announce mirror --tagged -- cat &
 server=$!
 same "a service's request comes from the input" "$(printf '[1,\n2]\n' | ctl service call mirror --stdin --wait | tr -d ' ')" '[1,2]'
 same "a request - stays text" "$(echo 1 | ctl service call mirror - 2>said)" -
 has "with a warning" "$(cat said)" "pass --stdin"
 has "two requests are refused" "$(echo 1 | ctl service call mirror 2 --stdin 2>&1)" "not both"
 kill $server
-has "a service says why it ends" "$(ctl service announce short -- false 2>&1)" "because false has exited"
+has "a service says why it ends" "$(ctl service announce short --tagged -- false 2>&1)" "because false has exited"
 has "an argument - stays text, with a warning" "$(ctl workflow start Echo - --wait 2>&1 | tr -d '\n')" 'cat)""-"'
 finish

@@ -63,7 +63,7 @@ commands=(
 	"kv watch" "catalog watch job" "lease keep-alive $lease" "lock free" "lock taken" "lock busy -- sleep 100"
 	"election campaign chief" "election observe chief" "topic publish news" "topic subscribe others"
 	"topic subscribe absent --wait" "topic lookup absent --wait" "collection publish items" "collection subscribe shared"
-	"service announce echo -- cat"
+	"service announce echo --tagged -- cat"
 )
 for i in "${!commands[@]}"; do
 	# shellcheck disable=SC2086 # words

@@ -50,7 +50,7 @@ process Length() -> Number {
 workflow Measure() -> Number { Length() }
 END
 of a process register "$work/length.flow" >/dev/null || fail "cannot register the workflow"
-"$CLUSTERCTL" --address "$(address_of b)" --token-file "$work/named.token" service announce echo -- cat 2>"$work/service.log" &
+"$CLUSTERCTL" --address "$(address_of b)" --token-file "$work/named.token" service announce echo --tagged -- cat 2>"$work/service.log" &
 term=$(status_field a term)
 
 load() {

@@ -42,7 +42,7 @@ cmp "$work/lines" "$work/first" || fail "the subscriber without a token missed m
 cmp "$work/lines" "$work/second" || fail "the subscriber with a read token missed messages"
 hides prices 2000000
 
-client socket service announce mirror --advertise 127.0.0.2 -- cat 2>"$work/service.log" &
+client socket service announce mirror --tagged --advertise 127.0.0.2 -- cat 2>"$work/service.log" &
 relay mirror
 same "a write token calls a service that has no token" "$(client one service call mirror '"confidential"')" '"confidential"'
 hides mirror 500
@@ -54,7 +54,7 @@ if can_sandbox; then
 	cat >"$work/boxed.flow" <<'END'
 job boxed {
 	type = service
-	exec = ["clusterctl", "service", "announce", "boxed", "--", "cat"]
+	exec = ["clusterctl", "service", "announce", "boxed", "--tagged", "--", "cat"]
 	sandbox = true
 }
 END

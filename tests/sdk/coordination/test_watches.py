@@ -87,7 +87,7 @@ def test_the_sdks_and_clusterctl_share_an_election(cluster, start):
 def test_a_topic_is_looked_up_and_awaited(cluster, start, stack):
     waiting = start("topic", "echo", 600)
     assert [program.values() for program in start("topic", "echo", 1)] == [[None]] * 3
-    stack.enter_context(Program(ctl(cluster, "service", "announce", "echo", "--", "cat"), {}))
+    stack.enter_context(Program(ctl(cluster, "service", "announce", "echo", "--each", "--", "cat"), {}))
     topic = json.loads(subprocess.check_output(ctl(cluster, "topic", "lookup", "echo", "--wait", "-o", "json")))
     assert [program.values() for program in waiting] == [[topic]] * 3
 

@@ -111,7 +111,7 @@ static void epochs_of_another_run_are_no_place_to_begin(void **state)
 	assert_true(a.from == 9);
 	guest.life = 41;
 	assert_int_equal(meet(100, &a, &b), 0);
-	assert_true(a.from == STREAM_FROM_NOW);
+	assert_true(a.from == 0);
 }
 
 int main(void)

@@ -66,8 +66,9 @@ static const struct command_line commands[] = {
 			{
 				{"--schema", NULL, "TEXT", "require this schema"},
 				{"--wait", NULL, NULL, "wait for the topic to be published, without a time limit"},
-				{"--from", NULL, "EPOCH",
-                                 "start at this epoch, if the publisher still has it (default: new messages only)"},
+				{"--from", NULL, "[PUBLISHER:]EPOCH",
+                                 "start at this epoch of this publisher, if it still has it (default: new messages "
+                                 "only)"},
 				{"--markers", NULL, NULL, MARKERS_HELP},
 			},
 		.run = run_topic_subscribe,
@@ -124,14 +125,17 @@ static const struct command_line commands[] = {
 	},
 	{
 		.words = "service announce",
-		.usage = "NAME -- COMMAND…",
-		.summary = "serve requests with COMMAND, which reads one line per request and prints one line per "
-			   "response",
-		.example = "clusterctl service announce echo --reachable --reply-timeout 10s -- cat",
+		.usage = "NAME --each|--tagged -- COMMAND…",
+		.summary = "answer requests with COMMAND",
+		.example = "clusterctl service announce echo --each --reachable -- cat",
 		.values_min = 1,
 		.values_max = 1,
 		.flags =
 			{
+				{"--each", NULL, NULL,
+                                 "run COMMAND for each request, which is its input; its output is the reply"},
+				{"--tagged", NULL, NULL,
+                                 "keep COMMAND running; it reads lines \"ID REQUEST\", and prints lines \"ID REPLY\""},
 				{"--schema", NULL, "TEXT", "description of the request and response format"},
 				{"--listen", NULL, "HOST:PORT",
                                  "address to listen on (default 127.0.0.1:0, a free local port)"},
@@ -139,7 +143,7 @@ static const struct command_line commands[] = {
 				{"--reachable", NULL, NULL,
                                  "listen at the node's address, so that other machines can connect"},
 				{"--reply-timeout", NULL, "DURATION",
-                                 "send one request at a time, and restart COMMAND if it does not reply in this time"},
+                                 "fail a call that has no reply after this time; with --each, also kill its COMMAND"},
 				{"--keep-running", NULL, NULL, KEEP_RUNNING_HELP},
 				{"--grace", NULL, "DURATION",
                                  "after SIGTERM, how long requests and COMMAND's helpers may take (default 5s)"},

@@ -20,8 +20,9 @@
 
 struct launch {
 	const char *const *command;
-	int input; /* -1: ours */
+	int input;
 	int output;
+	int refused_code;
 };
 
 bool producer_read_grace(struct producer *producer, const struct arguments *arguments)
@@ -40,10 +41,9 @@ bool producer_read_grace(struct producer *producer, const struct arguments *argu
 static void become(const void *context)
 {
 	const struct launch *launch = context;
-	if (launch->input >= 0)
-		dup2(launch->input, STDIN_FILENO);
+	dup2(launch->input, STDIN_FILENO);
 	dup2(launch->output, STDOUT_FILENO);
-	guard_exec(launch->command, launch->input >= 0 ? GUARD_NOT_FOUND : GUARD_NOT_EXECUTABLE);
+	guard_exec(launch->command, launch->refused_code);
 }
 
 static void close_if_open(int descriptor)
@@ -67,9 +67,12 @@ bool producer_start(struct producer *producer)
 	pid_t guard = -1;
 	signal(SIGCHLD, SIG_DFL); /* If our parent ignores it, the exit code would be lost. */
 	signal(SIGTTOU, SIG_IGN); /* The command gets the terminal if it reads from it. */
-	if (pipe2(out, O_CLOEXEC) == 0 && (!producer->takes_requests || pipe2(in, O_CLOEXEC) == 0))
-		guard = guard_start(become, &(struct launch){producer->command, in[0], out[1]},
-		                    options_of(producer, in[1]));
+	if (pipe2(out, O_CLOEXEC) == 0 && (!producer->takes_requests || pipe2(in, O_CLOEXEC) == 0)) {
+		struct launch launch = {producer->command, producer->given_input, out[1], GUARD_NOT_EXECUTABLE};
+		if (producer->takes_requests)
+			launch = (struct launch){producer->command, in[0], out[1], GUARD_NOT_FOUND};
+		guard = guard_start(become, &launch, options_of(producer, in[1]));
+	}
 	producer->watch = guard > 0 ? (int)syscall(SYS_pidfd_open, guard, 0) : -1;
 	close_if_open(in[0]);
 	close_if_open(out[1]);

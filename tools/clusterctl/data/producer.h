@@ -12,11 +12,12 @@
 struct producer {
 	const char *const *command;
 	bool takes_requests; /* It reads a pipe instead of our standard input, and exits with 1 if a signal ends it. */
-	msec grace;          /* how long a stop may take */
-	pid_t guard;         /* 0: not started */
-	int input;           /* with `takes_requests`, the pipe to its standard input, which does not block */
-	int output;          /* the pipe from its standard output */
-	int watch;           /* readable once it has exited; -1 while it does not run */
+	int given_input; /* Otherwise, it reads this descriptor, which stays the caller's. With 0, that is our input. */
+	msec grace;      /* how long a stop may take */
+	pid_t guard;     /* 0: not started */
+	int input;       /* with `takes_requests`, the pipe to its standard input, which does not block */
+	int output;      /* the pipe from its standard output */
+	int watch;       /* readable once it has exited; -1 while it does not run */
 	int exit_code;
 };
 

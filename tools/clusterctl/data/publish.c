@@ -393,6 +393,9 @@ static int finish(struct feeder *feeder, const char *topic)
 	int code = interrupt_close(feeder->interrupt);
 	if (!feeder->failed && !feeder->interrupted && end_stream(feeder, timeout) != 0)
 		feeder->failed = true;
+	if (feeder->publisher->absent > 0)
+		print_error("warning: %zu of the waiting subscribers did not connect within %d s, and may have missed lines",
+		            feeder->publisher->absent, AUDIENCE_WAIT_MS / 1000);
 	client_look_at_clock(feeder->client);
 	msec deadline = client_deadline(feeder->client, withdrawal_timeout_of(context));
 	/* The input may have ended before the news of a successor arrived. */

@@ -5,49 +5,57 @@
 #include "listen_options.h"
 #include "producer.h"
 #include "safe_streams.h"
+#include "single_run.h"
 
 #include "base/duration.h"
 #include "base/memory.h"
+#include "client/client.h"
 #include "client/clusterd_streams.h"
 #include "client/own_allocation.h"
+#include "client/streams/channel.h"
 #include "client/streams/service.h"
 #include "client/timers.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sys/queue.h>
 #include <unistd.h>
 
-/* A service that a command answers: each request is a line on its stdin, and each line of its stdout answers the oldest one. With
- * --reply-timeout the command has one request at a time, so a line that it skips cannot shift the replies to other callers. */
+/* A service that a command answers. With --each, the command runs once for each request (single_run.h). With --tagged, it keeps
+ * running, and each request and reply is a line that begins with the request's id. So no reply can reach another caller. */
 
 #define READ_SIZE (64u << 10)
-#define ANSWER_MAX (16u << 20)
 #define REPLY_TIMEOUT_MAX 86400000
-#define STARTING_MS 50 /* no event reports that the command has read its input, so that is polled */
+#define ID_DIGITS 16
+#define REPLY_LINE_MAX (ID_DIGITS + 1 + CLUSTERD_MESSAGE_MAX)
+#define RUNS_MAX 16       /* With --each, further requests wait. */
+#define LAST_RUNS_MS 1000 /* Runs that have outlasted the grace get this time between SIGTERM and SIGKILL. */
+#define OWN_WAITS 4
 
 struct asked {
-	STAILQ_ENTRY(asked) entry;
+	TAILQ_ENTRY(asked) entry;
 	struct clusterd_service_request *request;
+	msec reply_by;
+	char id[ID_DIGITS + 1]; /* Only --tagged uses this. */
+	struct single_run run;  /* Only --each uses this. */
 };
 
 struct server {
 	struct context *context;
 	struct clusterd_client *client;
 	struct clusterd_service *service;
-	STAILQ_HEAD(asked_list, asked) asked; /* that the command has */
+	bool each;
+	TAILQ_HEAD(asked_list, asked) asked; /* The command has these requests. Both lists are in the order of arrival. */
 	struct asked_list waiting;
-	msec reply_timeout; /* 0: none, and no request waits */
-	msec reply_by;
-	bool starting;  /* the command has not read any input yet */
-	size_t written; /* bytes, since it was started */
+	msec reply_timeout; /* 0: none */
+	uint64_t next_id;   /* It starts at random, so that no line of the command's log begins with an id by accident. */
 	struct buffer to_child;
 	struct buffer from_child;
-	struct producer child;
+	struct producer child; /* With --each, it is never started. */
 	int interrupt;
 	msec stop_by; /* after a signal, when the grace ends; before, MSEC_NEVER */
 	struct listed_name name;
@@ -63,43 +71,82 @@ static void called(void *context, struct clusterd_service_request *request)
 	struct server *server = context;
 	size_t size;
 	const char *data = clusterd_service_request_data(request, &size);
-	if (memchr(data, '\n', size) != NULL) {
+	if (!server->each && memchr(data, '\n', size) != NULL) {
 		clusterd_service_refuse(request, "a request must be a single line");
 		return;
 	}
 	struct asked *asked = mem_zero(sizeof *asked);
 	asked->request = request;
-	STAILQ_INSERT_TAIL(&server->waiting, asked, entry);
+	asked->reply_by = server->reply_timeout != 0 ? timers_now() + server->reply_timeout : MSEC_NEVER;
+	TAILQ_INSERT_TAIL(&server->waiting, asked, entry);
 }
 
-static bool awaits_reply(const struct server *server)
+static void forget(struct asked_list *list, struct asked *asked)
 {
-	return server->reply_timeout != 0 && !STAILQ_EMPTY(&server->asked);
-}
-
-static void refuse_first(struct asked_list *list, const char *reason)
-{
-	struct asked *asked = STAILQ_FIRST(list);
-	STAILQ_REMOVE_HEAD(list, entry);
-	clusterd_service_refuse(asked->request, reason);
+	TAILQ_REMOVE(list, asked, entry);
+	single_run_finish(&asked->run, 0);
 	mem_free(asked);
+}
+
+static void refuse(struct asked_list *list, struct asked *asked, const char *reason)
+{
+	clusterd_service_refuse(asked->request, reason);
+	forget(list, asked);
+}
+
+/* A command that does not read must not make `to_child` grow without limit. */
+static bool has_room(const struct server *server)
+{
+	const struct asked *asked;
+	size_t runs = 0;
+	if (!server->each)
+		return server->child.guard != 0 && server->to_child.size < READ_SIZE;
+	TAILQ_FOREACH (asked, &server->asked, entry)
+		runs++;
+	return runs < RUNS_MAX;
+}
+
+static void send_tagged(struct server *server, struct asked *asked)
+{
+	size_t size;
+	const char *data = clusterd_service_request_data(asked->request, &size);
+	snprintf(asked->id, sizeof asked->id, "%0*" PRIx64, ID_DIGITS, server->next_id++);
+	buffer_format(&server->to_child, "%s ", asked->id);
+	buffer_append(&server->to_child, data, size);
+	buffer_append_char(&server->to_child, '\n');
 }
 
 static void pass_requests(struct server *server)
 {
-	struct asked *asked;
-	size_t size;
-	while (!awaits_reply(server) && (asked = STAILQ_FIRST(&server->waiting)) != NULL) {
-		if (server->reply_timeout != 0 && !clusterd_service_request_is_wanted(asked->request)) {
-			refuse_first(&server->waiting, "the caller has left");
-			continue;
+	struct asked *next;
+	for (struct asked *asked = TAILQ_FIRST(&server->waiting); asked != NULL && has_room(server); asked = next) {
+		next = TAILQ_NEXT(asked, entry);
+		if (!clusterd_service_request_is_wanted(asked->request)) {
+			refuse(&server->waiting, asked, "the caller has left");
+		} else if (server->each && !single_run_start(&asked->run, server->child.command, asked->request)) {
+			forget(&server->waiting, asked);
+		} else {
+			if (!server->each)
+				send_tagged(server, asked);
+			TAILQ_REMOVE(&server->waiting, asked, entry);
+			TAILQ_INSERT_TAIL(&server->asked, asked, entry);
 		}
-		const char *data = clusterd_service_request_data(asked->request, &size);
-		STAILQ_REMOVE_HEAD(&server->waiting, entry);
-		STAILQ_INSERT_TAIL(&server->asked, asked, entry);
-		buffer_append(&server->to_child, data, size);
-		buffer_append_char(&server->to_child, '\n');
-		server->reply_by = timers_now() + server->reply_timeout;
+	}
+}
+
+/* A request that a --tagged command never answers is kept only while its caller is there. A run may always finish. */
+static void expire(struct server *server, struct asked_list *list, const char *reason)
+{
+	msec now = timers_now();
+	struct asked *next;
+	for (struct asked *asked = TAILQ_FIRST(list); asked != NULL; asked = next) {
+		next = TAILQ_NEXT(asked, entry);
+		if (now >= asked->reply_by) {
+			print_error("%s did not reply within --reply-timeout", server->child.command[0]);
+			refuse(list, asked, reason);
+		} else if (asked->run.child.guard == 0 && !clusterd_service_request_is_wanted(asked->request)) {
+			refuse(list, asked, "the caller has left");
+		}
 	}
 }
 
@@ -114,25 +161,26 @@ static void told(void *context, const struct clusterd_error *error)
 	listed_name_update(&server->name, error);
 }
 
-static void answer(struct server *server, struct slice line)
+/* Any line but the first reply to a pending request goes to the log. */
+static void take_line(struct server *server, struct slice line)
 {
-	struct asked *asked = STAILQ_FIRST(&server->asked);
-	if (asked == NULL) {
-		fprintf(stderr, "clusterctl: ignoring an output line with no pending request: %.*s\n",
-		        line.size < 100 ? (int)line.size : 100, line.data);
-		return;
+	struct asked *asked;
+	bool may_have_id = line.size == ID_DIGITS || (line.size > ID_DIGITS && line.data[ID_DIGITS] == ' ');
+	size_t skipped = line.size > ID_DIGITS ? ID_DIGITS + 1 : line.size;
+	TAILQ_FOREACH (asked, &server->asked, entry) {
+		if (may_have_id && memcmp(line.data, asked->id, ID_DIGITS) == 0) {
+			clusterd_service_answer(asked->request, line.data + skipped, line.size - skipped);
+			forget(&server->asked, asked);
+			return;
+		}
 	}
-	clusterd_service_answer(asked->request, line.data, line.size);
-	STAILQ_REMOVE_HEAD(&server->asked, entry);
-	mem_free(asked);
+	fprintf(stderr, "%.*s\n", SLICE_ARGS(line));
 }
 
 /* --- the command --------------------------------------------------------------------------------------------------- */
 
 static void start_child(struct server *server)
 {
-	server->starting = true;
-	server->written = 0;
 	if (producer_start(&server->child))
 		return;
 	print_error("cannot start a process: %s", strerror(errno));
@@ -142,10 +190,8 @@ static void start_child(struct server *server)
 static void write_to_child(struct server *server)
 {
 	ssize_t written = write(server->child.input, server->to_child.data, server->to_child.size);
-	if (written <= 0)
-		return;
-	buffer_consume(&server->to_child, (size_t)written);
-	server->written += (size_t)written;
+	if (written > 0)
+		buffer_consume(&server->to_child, (size_t)written);
 }
 
 static void read_from_child(struct server *server)
@@ -155,7 +201,7 @@ static void read_from_child(struct server *server)
 	const char *newline;
 	if (got < 0 && errno == EINTR)
 		return;
-	if (got <= 0 || input->size > ANSWER_MAX) {
+	if (got <= 0 || input->size > REPLY_LINE_MAX) {
 		server->fault = got <= 0 ? "has exited, was killed, or has closed its output" : "has written too long a reply";
 		server->over = true;
 		return;
@@ -163,38 +209,43 @@ static void read_from_child(struct server *server)
 	input->size += (size_t)got;
 	while (input->size != 0 && (newline = memchr(input->data, '\n', input->size)) != NULL) {
 		size_t size = (size_t)(newline - input->data);
-		answer(server, (struct slice){input->data, size});
+		take_line(server, (struct slice){input->data, size});
 		buffer_consume(input, size + 1);
 	}
 }
 
-/* A late reply would go to the next caller, so the command cannot be used again. */
-static void restart_child(struct server *server)
+/* Returns the number of entries that it has filled in. */
+static size_t list_run_waits(const struct server *server, struct pollfd *waits)
 {
-	print_error("%s did not reply within --reply-timeout; restarting it", server->child.command[0]);
-	refuse_first(&server->asked, "the service's program did not reply in time, and was restarted");
-	producer_kill(&server->child);
-	producer_finish_service(&server->child, 0, true);
-	buffer_clear(&server->to_child);
-	buffer_clear(&server->from_child);
-	start_child(server);
+	const struct asked *asked = server->each ? TAILQ_FIRST(&server->asked) : NULL;
+	size_t count = 0;
+	for (; asked != NULL; asked = TAILQ_NEXT(asked, entry), count += SINGLE_RUN_WAITS)
+		single_run_waits(&asked->run, waits + count);
+	return count;
 }
 
-/* The time that the command needs to start does not count, because each restart would need it again. */
-static void check_reply_time(struct server *server)
+static void continue_runs(struct server *server, const struct pollfd *waits)
 {
-	int unread = 0;
-	if (server->starting && ioctl(server->child.input, FIONREAD, &unread) == 0 && (size_t)unread < server->written) {
-		server->starting = false;
-		server->reply_by = timers_now() + server->reply_timeout;
+	struct asked *next;
+	for (struct asked *asked = TAILQ_FIRST(&server->asked); asked != NULL; asked = next, waits += SINGLE_RUN_WAITS) {
+		next = TAILQ_NEXT(asked, entry);
+		if (single_run_continue(&asked->run, waits, asked->request))
+			forget(&server->asked, asked);
 	}
-	if (timers_now() < server->reply_by)
-		return;
-	if (server->starting) {
-		print_error("%s has not read its first request yet; waiting for it to start", server->child.command[0]);
-		server->reply_by = MSEC_NEVER;
-	} else {
-		restart_child(server);
+}
+
+/* Frees the requests that the command still has, and stops their runs. */
+static void abandon_requests(struct server *server)
+{
+	struct asked *asked;
+	struct asked *next;
+	msec kill_at = timers_now() + LAST_RUNS_MS;
+	for (asked = TAILQ_FIRST(&server->asked); asked != NULL && server->each; asked = TAILQ_NEXT(asked, entry))
+		producer_signal(&asked->run.child);
+	for (asked = TAILQ_FIRST(&server->asked); asked != NULL; asked = next) {
+		next = TAILQ_NEXT(asked, entry);
+		single_run_finish(&asked->run, client_left(kill_at));
+		mem_free(asked);
 	}
 }
 
@@ -203,8 +254,10 @@ static int poll_timeout(const struct server *server)
 	int timeout = clusterd_client_timeout_ms(server->client);
 	msec now = timers_now();
 	msec until = server->stop_by;
-	if (awaits_reply(server))
-		until = msec_earlier(until, server->starting ? now + STARTING_MS : server->reply_by);
+	if (!TAILQ_EMPTY(&server->asked))
+		until = msec_earlier(until, TAILQ_FIRST(&server->asked)->reply_by);
+	if (!TAILQ_EMPTY(&server->waiting))
+		until = msec_earlier(until, has_room(server) ? now : TAILQ_FIRST(&server->waiting)->reply_by);
 	if (until == MSEC_NEVER || (timeout >= 0 && timeout < until - now))
 		return timeout;
 	return until > now ? (int)(until - now) : 0;
@@ -229,7 +282,7 @@ static bool has_stopped(const struct server *server)
 {
 	if (server->stop_by == MSEC_NEVER)
 		return false;
-	if (server->child.guard == 0 || (STAILQ_EMPTY(&server->asked) && !service_is_busy(server->service)))
+	if ((!server->each && server->child.guard == 0) || (TAILQ_EMPTY(&server->asked) && !service_is_busy(server->service)))
 		return true;
 	if (timers_now() < server->stop_by)
 		return false;
@@ -240,23 +293,27 @@ static bool has_stopped(const struct server *server)
 static void serve(struct server *server)
 {
 	while (!server->over && !has_stopped(server)) {
-		struct pollfd waits[4] = {{clusterd_client_descriptor(server->client), POLLIN, 0},
-		                          {server->child.guard != 0 ? server->child.output : -1, POLLIN, 0},
-		                          {server->stop_by == MSEC_NEVER ? server->interrupt : -1, POLLIN, 0},
-		                          {server->to_child.size != 0 ? server->child.input : -1, POLLOUT, 0}};
-		poll(waits, 4, poll_timeout(server));
+		struct pollfd waits[OWN_WAITS + RUNS_MAX * SINGLE_RUN_WAITS] = {
+			{clusterd_client_descriptor(server->client), POLLIN, 0},
+			{server->child.guard != 0 ? server->child.output : -1, POLLIN, 0},
+			{server->stop_by == MSEC_NEVER ? server->interrupt : -1, POLLIN, 0},
+			{server->to_child.size != 0 ? server->child.input : -1, POLLOUT, 0},
+		};
+		poll(waits, OWN_WAITS + list_run_waits(server, waits + OWN_WAITS), poll_timeout(server));
 		clusterd_client_dispatch(server->client);
+		if (server->each)
+			continue_runs(server, waits + OWN_WAITS);
 		if (waits[1].revents != 0)
 			read_from_child(server);
 		if (waits[2].revents != 0)
 			begin_stop(server);
 		if (server->stop_by == MSEC_NEVER && !listed_name_check(&server->name, server->client, &server->error))
 			server->over = true;
-		if (!server->over && server->name.was_listed && server->child.guard == 0 && server->stop_by == MSEC_NEVER)
+		if (!server->over && !server->each && server->name.was_listed && server->child.guard == 0 && server->stop_by == MSEC_NEVER)
 			start_child(server);
-		if (!server->over && awaits_reply(server))
-			check_reply_time(server);
-		if (!server->over && server->child.guard != 0)
+		expire(server, &server->asked, "the service's program did not reply in time");
+		expire(server, &server->waiting, "the service's program was busy for too long, and did not get the request");
+		if (!server->over)
 			pass_requests(server);
 		if (!server->over && server->to_child.size != 0)
 			write_to_child(server);
@@ -267,19 +324,15 @@ static void serve(struct server *server)
 static int finish(struct server *server)
 {
 	withdraw(server);
-	while (!STAILQ_EMPTY(&server->waiting))
-		refuse_first(&server->waiting, "the service has stopped, and did not execute the request");
+	while (!TAILQ_EMPTY(&server->waiting))
+		refuse(&server->waiting, TAILQ_FIRST(&server->waiting), "the service has stopped, and did not execute the request");
 	clusterd_service_destroy(server->service);
+	abandon_requests(server);
 	msec left = server->stop_by != MSEC_NEVER ? server->stop_by - timers_now() : server->child.grace;
 	/* What a crashed command has left behind must not keep a supervisor from restarting the service. */
 	bool awaits_rest = server->fault == NULL || server->stop_by != MSEC_NEVER;
 	int code = server->child.guard != 0 ? producer_finish_service(&server->child, left, awaits_rest) : EXIT_FAILED;
 	int interrupted = interrupt_close(server->interrupt);
-	while (!STAILQ_EMPTY(&server->asked)) {
-		struct asked *asked = STAILQ_FIRST(&server->asked);
-		STAILQ_REMOVE_HEAD(&server->asked, entry);
-		mem_free(asked);
-	}
 	buffer_finish(&server->to_child);
 	buffer_finish(&server->from_child);
 	if (interrupted != 0)
@@ -295,12 +348,18 @@ int run_service_announce(struct context *context, const struct arguments *argume
 	struct server server = {.context = context, .name.text = arguments->values[0], .stop_by = MSEC_NEVER};
 	server.child = (struct producer){.command = arguments->rest, .takes_requests = true, .watch = -1};
 	server.name.keeps_running = flag_given(arguments, "--keep-running");
-	STAILQ_INIT(&server.asked);
-	STAILQ_INIT(&server.waiting);
+	server.each = flag_given(arguments, "--each");
+	TAILQ_INIT(&server.asked);
+	TAILQ_INIT(&server.waiting);
 	if (arguments->rest_count == 0) {
 		fprintf(stderr, "clusterctl: expected a command after \"--\"\n");
 		return EXIT_USAGE;
 	}
+	if (server.each == flag_given(arguments, "--tagged"))
+		return FAIL_WITH(EXIT_USAGE, "pass either --each, which runs the command once for each request, or --tagged, "
+		                             "with which it keeps running, reads lines \"ID REQUEST\" and prints lines \"ID REPLY\"");
+	if (channel_draw(&server.next_id, sizeof server.next_id, &context->error) != 0)
+		return report(context);
 	const char *timeout = flag_value(arguments, "--reply-timeout");
 	if (timeout != NULL && (duration_parse(slice_of(timeout), &server.reply_timeout) != 0 || server.reply_timeout <= 0 ||
 	                        server.reply_timeout > REPLY_TIMEOUT_MAX))

@@ -1,24 +1,31 @@
 #include "command.h"
 #include "markers.h"
 #include "safe_streams.h"
+#include "shown_items.h"
 #include "values.h"
 
 #include "base/json.h"
 #include "base/utf8.h"
 #include "client/client.h"
 #include "client/clusterd_streams.h"
+#include "client/streams/subscriber.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 /* What comes of a topic, line by line. */
 
 #define CHECK_MS 1000
+#define PUBLISHER_DIGITS 16
 
 struct printer {
 	struct context *context;
 	bool collection;
 	bool over;
+	bool has_gap;       /* Epochs were missed. */
+	bool removes_items; /* No marker tells the reader of a reset, so the output removes the items that are gone. */
+	struct shown_items shown;
 	struct clusterd_error error; /* code 0: it has ended by itself */
 	struct buffer out;
 	struct markers markers;
@@ -43,6 +50,9 @@ static void print_as_json(struct printer *printer, const struct clusterd_message
 	if (printer->collection)
 		buffer_format(out, "\"state\":%s,\"count\":%" PRIi64 ",", message->state ? "true" : "false",
 		              message->count);
+	else
+		buffer_format(out, "\"publisher\":\"%0*" PRIx64 "\",", PUBLISHER_DIGITS,
+		              clusterd_subscriber_life(printer->markers.subscriber, message->part));
 	buffer_append_string(out, "\"data\":");
 	struct slice data = {message->data, message->size};
 	json_quote(out, data);
@@ -60,7 +70,7 @@ static void flush(struct printer *printer)
 	buffer_clear(&printer->out);
 }
 
-static void came(void *context, const struct clusterd_message *message)
+static void print(void *context, const struct clusterd_message *message)
 {
 	struct printer *printer = context;
 	if (printer->context->form == OUTPUT_TABLE)
@@ -69,6 +79,20 @@ static void came(void *context, const struct clusterd_message *message)
 		print_as_json(printer, message);
 	if (printer->out.size > (64u << 10) || printer->markers.client != NULL) /* A marker must not overtake it. */
 		flush(printer);
+}
+
+static void came(void *context, const struct clusterd_message *message)
+{
+	struct printer *printer = context;
+	if (printer->removes_items)
+		shown_items_apply(&printer->shown, message);
+	print(printer, message);
+}
+
+static void remove_gone_items(void *context, uint32_t part)
+{
+	struct printer *printer = context;
+	shown_items_remove_gone(&printer->shown, part, print, printer);
 }
 
 static void mark(struct printer *printer, const char *name, const struct clusterd_subscriber_news *news)
@@ -95,6 +119,7 @@ static void told(void *context, const struct clusterd_subscriber_news *news)
 		printer->over = news->from == CLUSTERD_TIME_END;
 		break;
 	case CLUSTERD_SUBSCRIBER_MISSED:
+		printer->has_gap = true;
 		mark(printer, "missed", news);
 		fprintf(stderr, "missed epochs %" PRIu64 " to %" PRIu64 " of partition %u\n", news->from, news->to - 1, news->part);
 		break;
@@ -106,6 +131,7 @@ static void told(void *context, const struct clusterd_subscriber_news *news)
 			            "from epoch %" PRIu64 " on may be missing", news->from);
 		break;
 	case CLUSTERD_SUBSCRIBER_RESET:
+		shown_items_reset(&printer->shown, news->part);
 		mark(printer, "reset", news);
 		fprintf(stderr, "receiving the full state\n");
 		break;
@@ -149,6 +175,29 @@ static bool read_wanted(const char *word, int *ret_wanted)
 	return false;
 }
 
+/* Reads --from, which is EPOCH or PUBLISHER:EPOCH. */
+static bool read_position(const char *word, struct clusterd_subscriber_options *options)
+{
+	const char *colon = strchr(word, ':');
+	if (colon != NULL) {
+		bool is_publisher = colon - word == PUBLISHER_DIGITS && word + strspn(word, "0123456789abcdef") == colon;
+		options->life = is_publisher ? strtoull(word, NULL, 16) : 0;
+		if (options->life == 0) {
+			print_error("--from must be PUBLISHER:EPOCH, with the `publisher` of a message in JSON, not \"%s\"", word);
+			return false;
+		}
+	}
+	return parse_number(colon != NULL ? colon + 1 : word, "--from", &options->from);
+}
+
+static void report_unverified(const struct printer *printer, uint64_t from)
+{
+	markers_print(&printer->markers, "unverified", &(struct marker_field){"from", from}, 1);
+	if (from > 0)
+		print_error("warning: the publisher is unverified, so --from may skip the epochs of another one; "
+		            "pass PUBLISHER:EPOCH");
+}
+
 static int subscribe(struct context *context, const struct arguments *arguments,
                      struct clusterd_subscriber_options *options)
 {
@@ -168,6 +217,11 @@ static int subscribe(struct context *context, const struct arguments *arguments,
 		return report_failure(context, &printer.error);
 	markers_init(&printer.markers, context, arguments);
 	printer.markers.subscriber = subscriber;
+	printer.removes_items = options->collection && options->wanted != CLUSTERD_CHANGES && printer.markers.client == NULL;
+	if (printer.removes_items)
+		subscriber->state_complete = remove_gone_items;
+	if (options->from != CLUSTERD_FROM_NOW && options->life == 0)
+		report_unverified(&printer, options->from);
 	printer.timer = (struct timer){.call = report_waiting, .context = &printer};
 	printer.overdue_at = context->timeout_given ? client_clock(context->client) + context->timeout : MSEC_NEVER;
 	report_waiting(&printer);
@@ -178,13 +232,20 @@ static int subscribe(struct context *context, const struct arguments *arguments,
 	markers_finish(&printer.markers);
 	clusterd_subscriber_destroy(subscriber);
 	buffer_finish(&printer.out);
-	return printer.error.code != 0 ? report_failure(context, &printer.error) : EXIT_DONE;
+	shown_items_finish(&printer.shown);
+	if (printer.error.code != 0)
+		return report_failure(context, &printer.error);
+	if (printer.has_gap && printer.markers.client == NULL)
+		return FAIL_WITH(EXIT_FAILED, "the output is incomplete, because epochs were missed; pass --markers to "
+		                              "accept gaps and have them in the output");
+	return EXIT_DONE;
 }
 
 int run_topic_subscribe(struct context *context, const struct arguments *arguments)
 {
 	struct clusterd_subscriber_options options = CLUSTERD_SUBSCRIBER_OPTIONS;
-	if (!flag_number(arguments, "--from", &options.from))
+	const char *position = flag_value(arguments, "--from");
+	if (position != NULL && !read_position(position, &options))
 		return EXIT_USAGE;
 	return subscribe(context, arguments, &options);
 }

@@ -95,6 +95,13 @@ uint32_t machine_topic_turn(struct machine *machine, const struct topic *topic)
 	return topic_find(machine, text_slice(topic->name))->turned++;
 }
 
+const struct publication *machine_publication(const struct machine *machine, uint64_t id)
+{
+	struct publication *publication;
+	HASH_FIND(hh, machine->publications, &id, sizeof id, publication);
+	return publication;
+}
+
 const struct subscription *machine_subscription(const struct machine *machine, uint64_t id)
 {
 	struct subscription *subscription;

@@ -85,6 +85,7 @@ uint32_t machine_topic_turn(struct machine *machine, const struct topic *topic);
 /* The unfinished job whose task publishes it, or NULL. For the task of a build, that is the worker job. */
 const struct job *machine_publishing_job(const struct machine *machine, const struct publication *publication);
 /* NULL: there is none. */
+const struct publication *machine_publication(const struct machine *machine, uint64_t id);
 const struct subscription *machine_subscription(const struct machine *machine, uint64_t id);
 /* Whether something of the topic, or this part, is published. */
 bool topic_has(const struct topic *topic, bool all, uint32_t part);

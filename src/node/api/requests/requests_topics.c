@@ -389,6 +389,73 @@ void topics_sweep(struct node *node)
 		node_propose(node, &ENTRY_SWEEP(), true);
 }
 
+/* --- subscribers that await publishers ---------------------------------------------------------------------------- */
+
+void request_await_publishers(const struct request *request)
+{
+	const Clusterd__Wire__AwaitPublishers *body = request->message->await_publishers;
+	struct slice name;
+	bool all;
+	uint32_t part;
+	if (!text_fits(request, "topic name", body->topic, TOPIC_NAME_MAX))
+		return;
+	topic_split(slice_of(body->topic), &name, &all, &part);
+	struct waiter waiter = {
+		.kind = WAIT_PUBLISHERS,
+		.first = hash_of(name),
+		.second = name.size,
+		.connection = request->connection,
+		.stream = request->stream,
+		.more = body->subscriber,
+		.text = text_create(slice_of(body->topic)),
+	};
+	wait_for(request->node, &waiter);
+}
+
+void topics_turn(struct node *node)
+{
+	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
+	struct waiter waiter;
+	while (!node->leader && waiters_take_any(node->waiters, WAIT_PUBLISHERS, &waiter)) {
+		node_respond(node, waiter.connection, waiter.stream, &response, SLICE(""));
+		text_release(waiter.text);
+	}
+}
+
+struct audience {
+	const struct publication *publication;
+	Clusterd__Wire__Published *body;
+	size_t capacity;
+};
+
+static void add_subscriber(void *context, struct waiter *waiter)
+{
+	struct audience *audience = context;
+	Clusterd__Wire__Published *body = audience->body;
+	const struct topic *topic = audience->publication->topic;
+	struct slice name;
+	bool all;
+	uint32_t part;
+	topic_split(text_slice(waiter->text), &name, &all, &part);
+	if (!slice_equal(name, text_slice(topic->name)) ||
+	    (!all && (topic->partitions == 0 || part != audience->publication->part)))
+		return;
+	mem_grow(body->subscribers, audience->capacity, body->n_subscribers + 1);
+	body->subscribers[body->n_subscribers++] = waiter->more;
+}
+
+/* The caller frees `body->subscribers`. */
+static void name_subscribers(struct node *node, Clusterd__Wire__Published *body)
+{
+	struct audience audience = {machine_publication(node->machine, body->publication), body, 0};
+	if (audience.publication == NULL)
+		return;
+	struct slice name = text_slice(audience.publication->topic->name);
+	waiters_each(node->waiters, WAIT_PUBLISHERS, hash_of(name), name.size, add_subscriber, &audience);
+}
+
+/* --- responses ----------------------------------------------------------------------------------------------------- */
+
 /* The topic as it is by now: it may be gone already. */
 static void respond_subscribed(struct node *node, const struct waiter *waiter, uint64_t id)
 {
@@ -419,5 +486,7 @@ void respond_topics_answer(struct node *node, const struct waiter *waiter, const
 	body.publication = answer->number;
 	response.body_case = CLUSTERD__WIRE__RESPONSE__BODY_PUBLISHED;
 	response.published = &body;
+	name_subscribers(node, &body);
 	node_respond(node, waiter->connection, waiter->stream, &response, SLICE(""));
+	mem_free(body.subscribers);
 }
