@@ -7,6 +7,7 @@
 #   removed: the break that CHANGELOG.md lists
 #   private: the private detail that it reads
 # A test that is largely about something removed has a line "tests: NAME" in the release's removed.txt.
+# The patches in its directory breaks come first. They make the changes that CHANGELOG.md asks of a user.
 # From the release, only the helper programs of the
 # selected tests are built, unless the build directory in CLUSTERD_BUILD_0_10 has them.
 . "$(dirname "$0")/../build_lib.sh"
@@ -33,7 +34,9 @@ fi
 # The tests find the SDKs by relative paths, so they run in a copy of the release that has today's product.
 rm -rf "$tree"
 cp -a "$source" "$tree"
-for exception in "${exceptions[@]}"; do patch --quiet --force --fuzz 0 -d "$tree" -p 1 <"$exception"; done
+for change in tests/compat/released/0.10/breaks/* "${exceptions[@]}"; do
+	patch --quiet --force --fuzz 0 -d "$tree" -p 1 <"$change"
+done
 (cd "$tree" && rm -r "${product[@]}")
 cp -a --parents "${product[@]}" "$tree"
 # Some tests extract an earlier release from the history.
