@@ -10,6 +10,7 @@
 #include "catalog/tables/call_queues.h"
 #include "catalog/tables/chunk_statements.h"
 #include "catalog/tables/code_statements.h"
+#include "catalog/tables/elections.h"
 #include "catalog/tables/jobs/job_statements.h"
 #include "catalog/tables/jobs/networks.h"
 #include "catalog/tables/jobs/services.h"
@@ -135,6 +136,7 @@ enum statement_id {
 	STATEMENT_AUDIT_EXPIRE,
 	ACCESS_STATEMENTS(CODE_STATEMENT_ID)
 	CHUNK_STATEMENTS(CODE_STATEMENT_ID)
+	ELECTION_STATEMENTS(CODE_STATEMENT_ID)
 	STATEMENT_NODE_PUT,
 	STATEMENT_NODE_DELETE,
 	STATEMENT_KEY_READ,

@@ -196,8 +196,9 @@ enum {
 	FEATURE_CHANGED_KINDS = 11,     /* The limits of a task end when its name becomes a workflow. */
 
 	/* Release 0.11 */
-	FEATURE_TLS_ONLY = 12,     /* No hint names the settings require_tls and allow_plaintext_peers. */
-	FEATURE_JOB_PROGRAMS = 12, /* Every server has the view job_program. */
+	FEATURE_TLS_ONLY = 12,        /* No hint names the settings require_tls and allow_plaintext_peers. */
+	FEATURE_JOB_PROGRAMS = 12,    /* Every server has the view job_program. */
+	FEATURE_ELECTION_GROUPS = 12, /* A free election of a group goes to the node that leads the fewest. */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

@@ -157,6 +157,8 @@ static const struct command_line commands[] = {
 		.values_max = 1,
 		.flags =
 			{
+				{"--group", NULL, NULL,
+                                 "follow all elections NAME/WORD; each line begins with the election"},
 				{"--once", NULL, NULL, "print only the current leader; exits 1 if there is none"},
 				{"--markers", NULL, NULL, MARKERS_HELP},
 			},
@@ -170,6 +172,26 @@ static const struct command_line commands[] = {
 		.values_min = 1,
 		.values_max = 1,
 		.run = run_resign,
+	},
+	{
+		.words = "election group",
+		.usage = "NAME",
+		.summary = "spread the elections NAME/WORD: a free one goes to the node that leads the fewest",
+		.example = "clusterctl election group shard",
+		.values_min = 1,
+		.values_max = 1,
+		.flags = {{"--remove", NULL, NULL,
+                           "dissolve the group, so that the next candidate in line leads again"}},
+		.run = run_election_group,
+	},
+	{
+		.words = "election rebalance",
+		.usage = "GROUP",
+		.summary = "even out the elections of a group; a leader that steps down stays a candidate",
+		.example = "clusterctl election rebalance shard",
+		.values_min = 1,
+		.values_max = 1,
+		.run = run_election_rebalance,
 	},
 };
 

@@ -30,6 +30,8 @@ struct shown {
 	uint64_t token; /* of the last leader; 0: none yet */
 	bool vacant;    /* nobody leads now */
 	struct markers markers;
+	bool is_group;
+	struct buffer leaders; /* of a group, as rows */
 };
 
 struct observed {
@@ -62,6 +64,13 @@ static int show_leader(struct context *context, const char *name, struct shown *
 	uint64_t token;
 	char *value;
 	size_t size;
+	if (shown->is_group) {
+		int failure = show_group_leaders(context, name, &shown->leaders);
+		shown->token = shown->leaders.size > strlen("[]");
+		error->code = failure;
+		snprintf(error->text, sizeof error->text, "%s", context->error.text);
+		return failure;
+	}
 	int code = clusterd_election_leader(client_library(context->client), name, &token, &value, &size, timeout_of(context), error);
 	if (code == CLUSTERD_ERR_NOT_FOUND && !shown->vacant) {
 		markers_print(&shown->markers, "vacant", NULL, 0);
@@ -129,7 +138,9 @@ static int print_leaders(struct context *context)
 int run_observe(struct context *context, const struct arguments *arguments)
 {
 	struct clusterd_error error;
-	struct shown shown = {0};
+	struct shown shown = {.is_group = flag_given(arguments, "--group")};
+	if (arguments->value_count == 0 && shown.is_group)
+		return FAIL_WITH(EXIT_USAGE, "--group needs the name of a group");
 	if (arguments->value_count == 0 && flag_given(arguments, "--markers"))
 		return FAIL_WITH(EXIT_USAGE, "--markers needs the name of an election");
 	if (arguments->value_count == 0)
@@ -143,6 +154,7 @@ int run_observe(struct context *context, const struct arguments *arguments)
 	else
 		code = show_leader(context, arguments->values[0], &shown, &error);
 	markers_finish(&shown.markers);
+	buffer_finish(&shown.leaders);
 	if (code != 0)
 		return report_failure(context, &error);
 	return shown.token != 0 ? EXIT_DONE : EXIT_FAILED;

@@ -4,6 +4,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "lang/parser.h"
+#include "records/election_keys.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -28,6 +29,8 @@ struct holder {
 	struct clusterd_contender *contender;
 	bool settled; /* it holds, or has lost */
 	bool lost;
+	bool yields;    /* `election rebalance` has asked it to step down, which also sets `lost` */
+	bool signalled; /* its command was told to stop from outside */
 	uint64_t token;
 	struct clusterd_error error; /* why it is lost */
 	struct loop_signal *signals[SIGNAL_COUNT];
@@ -47,6 +50,7 @@ struct holder {
 static void stop(struct holder *holder, int number)
 {
 	if (holder->child != 0) {
+		holder->signalled = true;
 		guard_signal(holder->child, number);
 		return;
 	}
@@ -158,7 +162,8 @@ static int run_command(struct holder *holder)
 	while (!collect(holder)) {
 		client_go_on(context->client);
 		if (client_await(context->client, &holder->lost, MSEC_NEVER)) {
-			report_failure(context, &holder->error);
+			if (!holder->yields)
+				report_failure(context, &holder->error);
 			end_command(holder);
 			give_terminal_back(holder);
 			return EXIT_FAILED;
@@ -199,7 +204,7 @@ static void say_held(const struct holder *holder)
 	buffer_finish(&key);
 }
 
-static int hold(struct holder *holder, const struct arguments *arguments)
+static int keep(struct holder *holder, const struct arguments *arguments)
 {
 	/* Who is stopped does not keep its lease alive: the lock is lost, and what it was held for would go on. */
 	signal(SIGTSTP, SIG_IGN);
@@ -218,9 +223,37 @@ static int hold(struct holder *holder, const struct arguments *arguments)
 	while (holder->stopped_by == 0) {
 		client_go_on(holder->context->client);
 		if (client_await(holder->context->client, &holder->lost, MSEC_NEVER))
-			return report_failure(holder->context, &holder->error);
+			return holder->yields ? EXIT_FAILED : report_failure(holder->context, &holder->error);
 	}
 	return EXIT_DONE;
+}
+
+/* A token that may not read the key just never steps down. */
+static void asked_to_yield(void *context, const struct clusterd_key *key, const struct clusterd_error *error)
+{
+	struct holder *holder = context;
+	char token[24];
+	snprintf(token, sizeof token, "%" PRIu64, holder->token);
+	if (error == NULL && key != NULL && !key->deleted && !holder->lost &&
+	    slice_is((struct slice){key->value, key->value_size}, token))
+		holder->lost = holder->yields = true;
+}
+
+static int hold(struct holder *holder, const struct arguments *arguments)
+{
+	if (!leads(holder) || strchr(holder->name, '/') == NULL)
+		return keep(holder, arguments);
+	struct clusterd_watch_options options = CLUSTERD_WATCH_OPTIONS;
+	char *key = mem_format(ELECTION_YIELD_PREFIX "%s", holder->name);
+	options.key = key;
+	options.state = true;
+	options.changed = asked_to_yield;
+	options.context = holder;
+	struct clusterd_watch *watch = clusterd_watch_create(client_library(holder->context->client), &options);
+	int code = keep(holder, arguments);
+	clusterd_watch_destroy(watch);
+	mem_free(key);
+	return code;
 }
 
 /* That there is a leader, without which nobody gets anything, is to be known in time; the wait for the lock itself has no limit, unless
@@ -306,6 +339,11 @@ static int run_holder(struct context *context, const struct arguments *arguments
 		return code;
 	listen_to_signals(&holder);
 	code = contend(&holder, value, ttl, patience, arguments);
+	while (holder.yields && code == EXIT_FAILED && !holder.signalled && holder.stopped_by == 0) {
+		holder.yields = holder.lost = holder.settled = false;
+		client_go_on(context->client);
+		code = contend(&holder, value, ttl, MSEC_NEVER, arguments);
+	}
 	for (size_t i = 0; i < SIGNAL_COUNT; i++)
 		loop_signal_destroy(holder.signals[i]);
 	return code;

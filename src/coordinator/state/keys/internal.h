@@ -15,8 +15,13 @@ int apply_transact(struct machine *machine, const Log__Entry *command, struct an
 int key_stat(struct machine *machine, struct slice key, struct catalog_key *ret_key);
 /* Deletes one that is there. `key` may be in the machine's scratch. */
 int key_remove(struct machine *machine, struct slice key, const struct catalog_key *before);
+/* The same, without what follows from it for jobs and elections. */
+int key_delete(struct machine *machine, struct slice key, const struct catalog_key *before);
 /* Forgets what need not be kept any more, a bounded number of changes; at the end of each command that made some. */
 int changes_drop(struct machine *machine);
+
+/* elections.c: chooses the next leader if the key, which was created at that version, has led an election of a group. */
+int elections_key_removed(struct machine *machine, struct slice key, uint64_t created);
 
 /* leases.c */
 int leases_load(struct machine *machine, struct error *error);

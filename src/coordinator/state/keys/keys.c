@@ -121,14 +121,20 @@ static int key_set(struct machine *machine, struct slice key, struct slice value
 	return catalog_key_set(machine->catalog, &change);
 }
 
-int key_remove(struct machine *machine, struct slice key, const struct catalog_key *before)
+int key_delete(struct machine *machine, struct slice key, const struct catalog_key *before)
 {
 	struct catalog_key after = {.key = key, .version = machine->applied_index, .created = before->created};
 	int code = catalog_key_delete(machine->catalog, key);
 	if (code == 0 && before->lease != 0)
 		code = lease_rebind(machine, key, before->lease, 0);
+	return code == 0 ? note_change(machine, &after) : code;
+}
+
+int key_remove(struct machine *machine, struct slice key, const struct catalog_key *before)
+{
+	int code = key_delete(machine, key, before);
 	if (code == 0)
-		code = note_change(machine, &after);
+		code = elections_key_removed(machine, key, before->created);
 	return code == 0 ? jobs_key_removed(machine, key) : code;
 }
 

@@ -1,0 +1,22 @@
+/* See elections.h. */
+#include "catalog/tables/elections.h"
+
+#include "catalog/statement.h"
+
+int catalog_election_passed_over(struct catalog *catalog, struct slice group, struct slice election, uint64_t left,
+                                 struct buffer *out)
+{
+	sqlite3_stmt *statement;
+	if (keys_store(catalog) != 0)
+		return catalog->failed;
+	int result = STATEMENT_BIND(catalog, STATEMENT_ELECTION_PASSED_OVER, &statement, sql_text(group),
+	                            sql_text(election), sql_number(left));
+	if (result != 0)
+		return result;
+	while ((result = statement_row(catalog, statement)) == 1) {
+		buffer_append_slice(out, column_text(statement, 0));
+		buffer_append_char(out, '\0');
+	}
+	statement_end(statement);
+	return result;
+}
