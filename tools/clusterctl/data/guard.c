@@ -5,6 +5,7 @@
 #include "process/command_processes.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/prctl.h>
@@ -218,6 +219,9 @@ pid_t guard_start(guard_become *become, const void *context, struct guard_option
 	sigset_t all;
 	sigset_t before;
 	pid_t parent = getpid();
+	int started[2];
+	if (pipe2(started, O_CLOEXEC) != 0)
+		return -1;
 	sigfillset(&all);
 	sigprocmask(SIG_SETMASK, &all, &before); /* the guard has the parent's handlers: they never run there */
 	pid_t guard = fork();
@@ -226,6 +230,11 @@ pid_t guard_start(guard_become *become, const void *context, struct guard_option
 	int failure = errno;
 	if (guard > 0)
 		setpgid(guard, guard); /* whoever is first */
+	/* A signal to the group would miss a command that does not exist yet. The guard closes the pipe after its fork. */
+	close(started[1]);
+	while (read(started[0], &(char){0}, 1) > 0)
+		continue;
+	close(started[0]);
 	sigprocmask(SIG_SETMASK, &before, NULL);
 	errno = failure;
 	return guard;
