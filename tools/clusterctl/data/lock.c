@@ -74,10 +74,12 @@ static void stop_hup(void *context)
 	stop(context, SIGHUP);
 }
 
+/* The signal of a command that has been collected must not end the wait for the next term. */
 static void child_changed(void *context)
 {
 	struct holder *holder = context;
-	client_interrupt(holder->context->client);
+	if (holder->child != 0)
+		client_interrupt(holder->context->client);
 }
 
 static void listen_to_signals(struct holder *holder)
