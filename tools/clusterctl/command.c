@@ -1,8 +1,5 @@
 #include "command.h"
 
-#include "base/json.h"
-#include "base/utf8.h"
-
 #include "projects/commands_projects.h"
 
 #include <stdarg.h>
@@ -101,34 +98,24 @@ const struct given_flag *flag_next(const struct arguments *arguments, const char
 	return NULL;
 }
 
-static int check_word(const char *what, const char *word)
-{
-	struct buffer shown = BUFFER_EMPTY;
-	if (utf8_is_text(slice_of(word)))
-		return EXIT_DONE;
-	json_quote(&shown, slice_of(word));
-	print_error("%s is not valid UTF-8: %s; convert it, for example with iconv", what, buffer_string(&shown));
-	buffer_finish(&shown);
-	return EXIT_USAGE;
-}
-
 static bool names_file(const struct flag *flag)
 {
-	return flag->argument != NULL && (strstr(flag->argument, "FILE") != NULL || strcmp(flag->argument, "DIR") == 0 || strcmp(flag->argument, "PATH") == 0);
+	const char *what = flag->argument != NULL ? flag->argument : "";
+	return strstr(what, "FILE") != NULL || strcmp(what, "DIR") == 0 || strcmp(what, "PATH") == 0;
 }
 
 int arguments_check_text(const struct arguments *arguments, bool values_too)
 {
-	int code = EXIT_DONE;
-	for (int i = 0; i < arguments->given_count && code == EXIT_DONE; i++) {
-		if (!names_file(arguments->given[i].flag))
-			code = check_word(arguments->given[i].flag->name, arguments->given[i].value);
+	bool valid = true;
+	for (int i = 0; i < arguments->given_count && valid; i++) {
+		const struct given_flag *given = &arguments->given[i];
+		valid = names_file(given->flag) || check_text(given->value, given->flag->name);
 	}
-	for (int i = 0; values_too && i < arguments->value_count && code == EXIT_DONE; i++)
-		code = check_word("an argument", arguments->values[i]);
-	for (int i = 0; values_too && i < arguments->rest_count && code == EXIT_DONE; i++)
-		code = check_word("an argument", arguments->rest[i]);
-	return code;
+	for (int i = 0; values_too && i < arguments->value_count && valid; i++)
+		valid = check_text(arguments->values[i], "an argument");
+	for (int i = 0; values_too && i < arguments->rest_count && valid; i++)
+		valid = check_text(arguments->rest[i], "an argument");
+	return valid ? EXIT_DONE : EXIT_USAGE;
 }
 
 int call_command(struct context *context, const char *words, const char *const *values, const char *const *options)

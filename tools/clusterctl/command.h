@@ -75,7 +75,7 @@ struct command_line {
 	int (*run)(struct context *context, const struct arguments *arguments);
 	bool command_follows; /* what comes after its last value is `rest`, even without "--" */
 	bool no_cluster;      /* the saved context is not read for it */
-	bool takes_bytes;     /* its values are local paths, a local command or data, which need not be UTF-8 */
+	bool takes_bytes;     /* its values may be local paths, a local command or data, so it checks their text itself */
 };
 
 /* A section of --help. Commands that share their first word must be adjacent. */

@@ -88,6 +88,7 @@ static const struct command_line commands[] = {
 				EXCLUDE_FLAG,
 			},
 		.run = run_run,
+		.takes_bytes = true,
 	},
 	{
 		.words = "process register",
@@ -167,6 +168,7 @@ static const struct command_line commands[] = {
                                  "--key, line N gets the key KEY-N"},
 			},
 		.run = run_start,
+		.takes_bytes = true,
 	},
 	{
 		.words = "workflow list",
@@ -315,6 +317,7 @@ static const struct command_line commands[] = {
 				FORMAT_FLAG,
 			},
 		.run = run_workflow_simulate,
+		.takes_bytes = true,
 	},
 	{
 		.words = "workflow wait",
