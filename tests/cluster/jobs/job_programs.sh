@@ -40,7 +40,7 @@ refused "an argument of a job" submit ./show -- "$latin"
 refused "a variable" submit ./show --env "NAME=$latin"
 refused "a setting" submit ./show --set "image=$latin"
 refused "the command of a deployment" deploy -- ./show "$latin"
-refused "an argument of a dispatch" job dispatch greet "$latin" 2
+has "so is that of a dispatch" "$(of a job dispatch greet "$latin" 2 2>&1)" "is not UTF-8"
 same "none of them has started a job" "$(of a sql -o jsonl 'SELECT count(*) AS n FROM job')" '{"n":2}'
 of a kv put word "$latin" >/dev/null
 same "a value may be any bytes" "$(of a kv get word)" "$latin"

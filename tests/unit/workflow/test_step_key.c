@@ -121,7 +121,8 @@ static void every_setting_is_in_the_key_or_left_out(void **state)
 		const char *name = i < process_rule_count ? process_rules[i].name
 		                                          : job_rules[i - process_rule_count].name;
 		if (step_key_role(name) == KEY_ROLE_UNKNOWN)
-			fail_msg("decide in workflow/steps/step_key.c whether `%s` can change the result of a step", name);
+			fail_msg("decide in workflow/steps/step_key.c whether `%s` can change the result of a step",
+			         name);
 	}
 }
 

@@ -100,6 +100,7 @@ static const struct command_line commands[] = {
 				{"--wait", NULL, NULL, "wait for the job to finish"},
 			},
 		.run = run_job_dispatch,
+		.takes_bytes = true,
 	},
 	{
 		.words = "job list",
