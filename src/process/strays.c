@@ -91,8 +91,7 @@ static bool has_limit_mark(const char *pid, const char *directory)
 {
 	char path[300];
 	struct rlimit limit;
-	if (prlimit((pid_t)strtol(pid, NULL, 10), RLIMIT_LOCKS, NULL, &limit) != 0 ||
-	    limit.rlim_cur != limit_for(directory))
+	if (prlimit((pid_t)strtol(pid, NULL, 10), RLIMIT_LOCKS, NULL, &limit) != 0 || limit.rlim_cur != limit_for(directory))
 		return false;
 	snprintf(path, sizeof path, "/proc/%s/root", pid);
 	return access(path, F_OK) == 0 || errno != ENOENT;

@@ -26,8 +26,7 @@ static void take_text(struct buffer *buffer, struct slice text)
 	buffer_append_slice(buffer, text);
 }
 
-int catalog_unit_read(struct catalog *catalog, uint64_t number, struct buffer *ret_files,
-                      struct buffer *ret_attachments)
+int catalog_unit_read(struct catalog *catalog, uint64_t number, struct buffer *ret_files, struct buffer *ret_attachments)
 {
 	sqlite3_stmt *statement;
 	int result = STATEMENT_BIND(catalog, STATEMENT_UNIT_READ, &statement, sql_number(number));

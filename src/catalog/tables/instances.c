@@ -29,10 +29,9 @@ int catalog_instance_insert(struct catalog *catalog, const struct catalog_instan
 /* Returns how many rows it changed, or an ERR_. */
 static int update(struct catalog *catalog, enum statement_id id, const struct catalog_instance *instance)
 {
-	int result = STATEMENT_RUN(catalog, id, sql_number(instance->id), sql_name(instance->state),
-	                           sql_text(instance->result), sql_text(instance->error), sql_number(instance->step),
-	                           sql_number(instance->failing), sql_optional(instance->finished_ms),
-	                           sql_text(instance->limits), sql_text(instance->phase));
+	int result = STATEMENT_RUN(catalog, id, sql_number(instance->id), sql_name(instance->state), sql_text(instance->result),
+	                           sql_text(instance->error), sql_number(instance->step), sql_number(instance->failing),
+	                           sql_optional(instance->finished_ms), sql_text(instance->limits), sql_text(instance->phase));
 	return result != 0 ? result : sqlite3_changes(catalog->database);
 }
 
@@ -55,8 +54,7 @@ int catalog_instance_update(struct catalog *catalog, const struct catalog_instan
 	int result = expiry_count(catalog, instance->id, instance->id, -1);
 	if (result == 0)
 		result = update_row(catalog, instance);
-	return result != 0 || instance->finished_ms == 0 ? result
-	                                                 : expiry_count(catalog, instance->id, instance->id, 1);
+	return result != 0 || instance->finished_ms == 0 ? result : expiry_count(catalog, instance->id, instance->id, 1);
 }
 
 /* Copies the texts to the row buffer, each with a NUL, so that no statement, and no read transaction, has to stay open. */
@@ -140,19 +138,17 @@ static int change_instance(struct catalog *catalog, enum statement_id id, uint64
 
 static int delete_instance(struct catalog *catalog, uint64_t id, int *rows)
 {
-	static const enum statement_id parts[] = {
-		STATEMENT_STEP_RESULTS_DELETE, STATEMENT_REQUESTS_DELETE,   STATEMENT_CALLS_DELETE,
-		STATEMENT_HISTORY_DELETE,      STATEMENT_SIGNALS_DELETE,    STATEMENT_STREAMS_DELETE,
-		STATEMENT_CHUNKS_DELETE,       STATEMENT_WRITERS_DELETE,    STATEMENT_FILE_OWNERS_DELETE,
-		STATEMENT_USAGE_DELETE,        STATEMENT_CHECKPOINT_DELETE, STATEMENT_LINKS_DELETE,
-		STATEMENT_PUBLISHED_DELETE};
+	static const enum statement_id parts[] = {STATEMENT_STEP_RESULTS_DELETE, STATEMENT_REQUESTS_DELETE,
+	                                          STATEMENT_CALLS_DELETE, STATEMENT_HISTORY_DELETE, STATEMENT_SIGNALS_DELETE,
+	                                          STATEMENT_STREAMS_DELETE, STATEMENT_CHUNKS_DELETE, STATEMENT_WRITERS_DELETE,
+	                                          STATEMENT_FILE_OWNERS_DELETE, STATEMENT_USAGE_DELETE,
+	                                          STATEMENT_CHECKPOINT_DELETE, STATEMENT_LINKS_DELETE, STATEMENT_PUBLISHED_DELETE};
 	int result = 0;
 	for (size_t i = 0; i < sizeof parts / sizeof *parts && result == 0 && *rows > 0; i++)
 		result = delete_rows(catalog, parts[i], id, rows);
 	if (result != 0)
 		return result;
-	if (*rows <=
-	    0) /* there may be more of it, which goes next time: till then nobody is to go on with what is left */
+	if (*rows <= 0) /* there may be more of it, which goes next time: till then nobody is to go on with what is left */
 		return change_instance(catalog, STATEMENT_INSTANCE_PARTIAL, id);
 	result = catalog_instance_options_delete(catalog, id, id);
 	return result != 0 ? result : change_instance(catalog, STATEMENT_INSTANCE_DELETE, id);

@@ -12,8 +12,7 @@ static int end_write(struct catalog *catalog)
 {
 	if (catalog->lent)
 		return 0;
-	return catalog->in_transaction || catalog->begin_deferred ? catalog->failed
-	                                                          : keys_flush(catalog, &catalog->keys);
+	return catalog->in_transaction || catalog->begin_deferred ? catalog->failed : keys_flush(catalog, &catalog->keys);
 }
 
 int keys_store(struct catalog *catalog)
@@ -64,8 +63,7 @@ int catalog_key_read(struct catalog *catalog, struct slice key, struct catalog_k
 	if (result == 1) {
 		struct catalog_key found = column_key(statement);
 		buffer_append_slice(ret_value, found.value);
-		*ret_key = (struct catalog_key){
-			.version = found.version, .lease = found.lease, .created = found.created};
+		*ret_key = (struct catalog_key){.version = found.version, .lease = found.lease, .created = found.created};
 	}
 	statement_end(statement);
 	return result;
@@ -93,8 +91,8 @@ static int replace(struct catalog *catalog, const struct catalog_key *row, bool 
 {
 	bool added;
 	struct buffered_key *key = key_buffer_get(&catalog->keys, row->key, &added);
-	key->row = (struct catalog_key){key->row.key, key_buffer_copy(&catalog->keys, row->value), row->version,
-	                                row->lease, row->created};
+	key->row = (struct catalog_key){key->row.key, key_buffer_copy(&catalog->keys, row->value), row->version, row->lease,
+	                                row->created};
 	key->deleted = deleted;
 	key->inherits = false;
 	return end_write(catalog);
@@ -124,8 +122,7 @@ struct listing {
 
 static int list_row(const struct listing *listing, const struct catalog_key *row)
 {
-	return listing->after.size != 0 && slice_equal(row->key, listing->after) ? 0
-	                                                                         : listing->each(listing->context, row);
+	return listing->after.size != 0 && slice_equal(row->key, listing->after) ? 0 : listing->each(listing->context, row);
 }
 
 /* Lists the buffered keys up to a stored one, and then that one unless the buffer replaces it. NULL: all that remain. */
@@ -218,8 +215,7 @@ int catalog_key_set(struct catalog *catalog, const struct catalog_change *change
 	key->row.value = key_buffer_copy(&catalog->keys, change->key.value);
 	key->row.version = change->key.version;
 	key->row.lease = 0;
-	return append(catalog, change->seq,
-	              (struct buffered_change){key->row, change->bytes, key->inherits ? key : NULL});
+	return append(catalog, change->seq, (struct buffered_change){key->row, change->bytes, key->inherits ? key : NULL});
 }
 
 bool catalog_change_in_memory(const struct catalog *catalog, uint64_t seq)
@@ -237,8 +233,7 @@ static int buffered_changes(struct catalog *catalog, uint64_t seq,
 {
 	const struct key_buffer *buffer = &catalog->keys;
 	int result = 0;
-	for (size_t i = seq > buffer->first_seq ? seq - buffer->first_seq : 0; i < buffer->change_count && result == 0;
-	     i++) {
+	for (size_t i = seq > buffer->first_seq ? seq - buffer->first_seq : 0; i < buffer->change_count && result == 0; i++) {
 		if (buffer->changes[i].inherits != NULL)
 			result = complete(catalog, buffer->changes[i].inherits);
 		struct catalog_change change = buffered_change_row(buffer, i);
@@ -301,11 +296,9 @@ int catalog_change_sizes(struct catalog *catalog, uint64_t seq,
 	const struct change_sizes *sizes = &catalog->change_sizes;
 	seq = skip_deleted(catalog, seq);
 	int result = catalog_change_in_memory(catalog, seq) ? 0 : stored_sizes(catalog, &seq, each, context);
-	for (seq = seq > sizes->first_seq ? seq : sizes->first_seq; seq < change_sizes_end(sizes) && result == 0;
-	     seq++) {
+	for (seq = seq > sizes->first_seq ? seq : sizes->first_seq; seq < change_sizes_end(sizes) && result == 0; seq++) {
 		const struct change_size *size = change_sizes_find(sizes, seq);
-		result = each(context,
-		              &(struct catalog_change){.seq = seq, .key.version = size->version, .bytes = size->bytes});
+		result = each(context, &(struct catalog_change){.seq = seq, .key.version = size->version, .bytes = size->bytes});
 	}
 	return result;
 }

@@ -22,8 +22,7 @@ int catalog_lease_delete(struct catalog *catalog, uint64_t id)
 	return change_lease(catalog, STATEMENT_LEASE_DELETE, id);
 }
 
-int catalog_leases(struct catalog *catalog, int (*each)(void *context, const struct catalog_lease *lease),
-                   void *context)
+int catalog_leases(struct catalog *catalog, int (*each)(void *context, const struct catalog_lease *lease), void *context)
 {
 	sqlite3_stmt *statement;
 	int result = statement_get(catalog, STATEMENT_LEASES, &statement);

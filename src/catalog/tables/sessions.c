@@ -12,8 +12,7 @@ int catalog_session_delete(struct catalog *catalog, uint64_t id)
 	return STATEMENT_RUN(catalog, STATEMENT_SESSION_DELETE, sql_number(id));
 }
 
-int catalog_sessions(struct catalog *catalog, int (*each)(void *context, const struct catalog_session *session),
-                     void *context)
+int catalog_sessions(struct catalog *catalog, int (*each)(void *context, const struct catalog_session *session), void *context)
 {
 	sqlite3_stmt *statement;
 	int result = statement_get(catalog, STATEMENT_SESSIONS, &statement);

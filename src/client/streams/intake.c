@@ -336,8 +336,7 @@ static void intake_ready(void *context, uint32_t events)
 		intake->drained += got > 0 ? (size_t)got : 0;
 		if (got > 0 && intake->interrupted) {
 			intake->interrupted = false;
-			check_outage_later(
-				intake); /* The standby is still of use if this connection is about to end. */
+			check_outage_later(intake); /* The standby is still of use if this connection is about to end. */
 		}
 		if (got < 0 && standby_can_continue(intake))
 			use_standby(intake);
@@ -362,8 +361,7 @@ static void restarted(struct intake *intake)
 	epochs_start(&intake->epochs, 0);
 	subscriber_look_at_frontier(subscriber, true);
 	subscriber_tell(subscriber, (struct clusterd_subscriber_news){.event = CLUSTERD_SUBSCRIBER_RESTARTED,
-	                                                              .part = intake->part,
-	                                                              .from = incomplete,
+	                                                              .part = intake->part, .from = incomplete,
 	                                                              .to = intake->reopened ? CLUSTERD_TIME_END : 0});
 }
 

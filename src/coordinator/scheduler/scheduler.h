@@ -111,7 +111,7 @@ struct scheduler_allocation {
 	uint32_t task;
 	uint64_t node;
 	const uint16_t *ports;
-	msec timeout_at;   /* when its timeout ends it; 0: never */
+	msec timeout_at; /* when its timeout ends it; 0: never */
 	uint64_t replaces; /* the allocation beside which it runs; 0: none */
 };
 void scheduler_allocated(struct scheduler *scheduler, const struct scheduler_allocation *allocation,

@@ -38,12 +38,11 @@ struct guest {
 	uint64_t id; /* drawn by the client */
 	struct guests *guests;
 	uint64_t connection;
-	char person[PERSONAL_OWNER_MAX +
-	            1]; /* A personal token of this user has begun it. It is empty for other callers. */
+	char person[PERSONAL_OWNER_MAX + 1]; /* A personal token of this user has begun it. It is empty for other callers. */
 	struct child *child;
 	struct pool_claim claim; /* none for an attached task */
-	uint64_t allocation;     /* not 0: the command is this task itself, and there is no child */
-	struct stream *input;    /* NULL: it is closed */
+	uint64_t allocation; /* not 0: the command is this task itself, and there is no child */
+	struct stream *input; /* NULL: it is closed */
 	uint64_t input_taken;
 	bool input_ended;
 	struct flow out;
@@ -255,8 +254,7 @@ static bool find_group(int pid, char *ret_path, size_t size)
 }
 
 /* A shell joins the group and becomes the command; so what cannot be run ends with 127 or 126. An image may have no shell. */
-static const char *const *words_of(const Clusterd__Wire__ExecOptions *body, const char *group, bool image,
-                                   struct arena *arena)
+static const char *const *words_of(const Clusterd__Wire__ExecOptions *body, const char *group, bool image, struct arena *arena)
 {
 	const char **words = arena_alloc(arena, (body->n_argv + 5) * sizeof *words);
 	size_t count = 0;
@@ -334,8 +332,7 @@ static int start(struct guest *guest, const Clusterd__Wire__BeginExec *body, con
 	int descriptors[3];
 	struct isolation_request isolation;
 	int pid;
-	int code = allocations_find_process(guests->allocations, body->allocation, directory, sizeof directory, &pid,
-	                                    error);
+	int code = allocations_find_process(guests->allocations, body->allocation, directory, sizeof directory, &pid, error);
 	if (code == 0)
 		code = allocations_find_isolation(guests->allocations, body->allocation, &isolation, error);
 	if (code == 0)
@@ -350,8 +347,7 @@ static int start(struct guest *guest, const Clusterd__Wire__BeginExec *body, con
 		guest->in_image = isolation.image.size != 0;
 		bool grouped = find_group(pid, group, sizeof group);
 		struct child_options options = {
-			.argv = words_of(command, grouped && isolation.beside == 0 ? group : NULL, guest->in_image,
-		                         &arena),
+			.argv = words_of(command, grouped && isolation.beside == 0 ? group : NULL, guest->in_image, &arena),
 			.env = environment_of(env, command, body->terminal, &arena),
 			.terminal = body->terminal != NULL,
 			.directory = work,
@@ -361,8 +357,7 @@ static int start(struct guest *guest, const Clusterd__Wire__BeginExec *body, con
 		isolation.cgroup = slice_of(grouped ? group : "");
 		if (isolation.beside != 0)
 			options.isolation = &isolation;
-		code = child_start(guests->children, &options, child_has_exited, guest, descriptors, &guest->child,
-		                   error);
+		code = child_start(guests->children, &options, child_has_exited, guest, descriptors, &guest->child, error);
 	}
 	if (code == 0)
 		connect_command(guest, body->terminal, descriptors);
@@ -444,8 +439,7 @@ static void begin(struct guests *guests, uint64_t connection, uint32_t stream, c
 	if (guest != NULL || body->exec == 0)
 		error_set(&error, ERR_INVALID, "the exec session id is invalid or already in use");
 	else if (command->n_argv == 0 || command->n_argv > WORDS_MAX)
-		error_set(&error, ERR_LIMIT, "a command must have 1 to %u arguments, not %zu", WORDS_MAX,
-		          command->n_argv);
+		error_set(&error, ERR_LIMIT, "a command must have 1 to %u arguments, not %zu", WORDS_MAX, command->n_argv);
 	else if (command->n_env > VARIABLES_MAX)
 		error_set(&error, ERR_LIMIT, "a command can get at most %u variables", VARIABLES_MAX);
 	else if (pool_claim_take(&claim, &guests->pool, pool_user_of(request->caller), &error) != 0)

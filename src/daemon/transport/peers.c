@@ -420,8 +420,7 @@ void peers_admit(struct link *link)
 void peers_refused(struct peers *peers, enum connection_refusal refusal, const char *who, const char *text)
 {
 	msec now = loop_now(peers->loop);
-	bool harmless = refusal == REFUSAL_ITSELF || refusal == REFUSAL_LATE ||
-	                strstr(text, CONNECTION_TO_ITSELF) != NULL;
+	bool harmless = refusal == REFUSAL_ITSELF || refusal == REFUSAL_LATE || strstr(text, CONNECTION_TO_ITSELF) != NULL;
 	bool secret = refusal == REFUSAL_TOKEN || refusal == REFUSAL_NO_SECRET || refusal == REFUSAL_PROOF;
 	secret = secret && peers->secret_file != NULL;
 	peers->counts.refused[refusal]++;

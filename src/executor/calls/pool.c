@@ -76,10 +76,8 @@ static struct pool *find_or_make_pool(struct executor *executor, const struct de
 	copy_settings(pool, &process->settings);
 	if (process->settings.prepare.size != 0)
 		pool->prepare_hash = step_prepare_hash(process, SLICE("{}"), WORDS_NORMAL, &pool->arena);
-	pool->argument_files = process->argument_files.size != 0 ? copy_slice(&pool->arena, process->argument_files)
-	                                                         : SLICE("");
-	pool->result_files = process->result_files.size != 0 ? copy_slice(&pool->arena, process->result_files)
-	                                                     : SLICE("");
+	pool->argument_files = process->argument_files.size != 0 ? copy_slice(&pool->arena, process->argument_files) : SLICE("");
+	pool->result_files = process->result_files.size != 0 ? copy_slice(&pool->arena, process->result_files) : SLICE("");
 	TAILQ_INIT(&pool->children);
 	pool_queue_init(pool, process);
 	HASH_ADD_KEYPTR(hh, executor->pools, pool->key.data, pool->key.size, pool);
@@ -121,10 +119,8 @@ static struct pool_call *take_waiting(struct pool *pool)
 static void fail_waiting(struct pool *pool, bool refused, const char *why)
 {
 	struct call *next;
-	uint32_t left = pool->depth != 0 ? pool->executor->options.pool_children
-	                                 : UINT32_MAX; /* the rest go back to the leader */
-	for (struct call *call = TAILQ_FIRST(&pool->waiting);
-	     call != NULL && TAILQ_EMPTY(&pool->children) && left-- > 0; call = next) {
+	uint32_t left = pool->depth != 0 ? pool->executor->options.pool_children : UINT32_MAX; /* the rest go back to the leader */
+	for (struct call *call = TAILQ_FIRST(&pool->waiting); call != NULL && TAILQ_EMPTY(&pool->children) && left-- > 0; call = next) {
 		next = TAILQ_NEXT(call, waiting);
 		if (refused && call_again(call) != MSEC_NEVER)
 			continue;
@@ -157,8 +153,8 @@ static int stage_files(struct pool *pool, struct error *error)
 {
 	const struct process_settings *settings = &pool->settings;
 	const struct executor_options *options = &pool->executor->options;
-	if (pool->staging != NULL || (!attachments_are_stored(settings->files, settings->file_count) &&
-	                              settings->isolation.image.name.size == 0))
+	if (pool->staging != NULL ||
+	    (!attachments_are_stored(settings->files, settings->file_count) && settings->isolation.image.name.size == 0))
 		return 0;
 	int code = workdirs_add(pool->executor->workdirs, &pool->staging, error);
 	if (code != 0)
@@ -167,8 +163,8 @@ static int stage_files(struct pool *pool, struct error *error)
 	transfer->isolated = isolation_applies(&pool->executor->options.isolation, &settings->isolation);
 	transfer->lasting = true;
 	transfer_add_attachments(transfer, settings->files, settings->file_count);
-	pool->transfer = images_start_transfer(options->isolation.images, &settings->isolation.image, pool->secrets,
-	                                       transfer, &options->store, POOL_STEPS);
+	pool->transfer = images_start_transfer(options->isolation.images, &settings->isolation.image, pool->secrets, transfer,
+	                                       &options->store, POOL_STEPS);
 	return 0;
 }
 
@@ -197,7 +193,7 @@ static struct pool_child *least_loaded(const struct pool *pool)
 {
 	struct pool_child *best = NULL;
 	struct pool_child *child;
-	TAILQ_FOREACH (child, &pool->children, link) {
+	TAILQ_FOREACH(child, &pool->children, link) {
 		if (pool_child_takes_calls(child) && (best == NULL || pool_child_load(child) < pool_child_load(best)))
 			best = child;
 	}
@@ -242,7 +238,7 @@ static void take_calls_back(struct pool_child *child, bool suspect)
 	struct pool *pool = child->pool;
 	struct call_queue back = TAILQ_HEAD_INITIALIZER(back);
 	struct pool_call *call, *next;
-	HASH_ITER (by_id, child->calls, call, next) {
+	HASH_ITER(by_id, child->calls, call, next) {
 		if (call->call.abandoned)
 			continue;
 		HASH_DELETE(by_id, child->calls, call);
@@ -298,7 +294,7 @@ static uint32_t count_lasting(const struct pool *pool)
 {
 	uint32_t count = 0;
 	struct pool_child *child;
-	TAILQ_FOREACH (child, &pool->children, link)
+	TAILQ_FOREACH(child, &pool->children, link)
 		count += !child->ending;
 	return count;
 }
@@ -325,9 +321,9 @@ msec pool_tick(struct executor *executor, msec now)
 {
 	msec next = MSEC_NEVER;
 	struct pool *pool, *following;
-	HASH_ITER (hh, executor->pools, pool, following) {
+	HASH_ITER(hh, executor->pools, pool, following) {
 		struct pool_child *child;
-		TAILQ_FOREACH (child, &pool->children, link)
+		TAILQ_FOREACH(child, &pool->children, link)
 			next = msec_earlier(next, tick_child(child, now));
 		next = msec_earlier(next, pool_queue_tick(pool, now));
 		if (now < pool->next_start)
@@ -389,8 +385,7 @@ void pool_submit(struct executor *executor, struct executor_key key, const struc
 	call_init(&call->call, executor, CALL_POOL, key, args);
 	call->call.secrets = take_secrets;
 	call->id = ++executor->next_id;
-	if ((takes_files || process->result_files.size != 0) &&
-	    workdirs_add(executor->workdirs, &call->call.directory, &error) != 0)
+	if ((takes_files || process->result_files.size != 0) && workdirs_add(executor->workdirs, &call->call.directory, &error) != 0)
 		call_fail_soon(&call->call, error.text);
 	else if (!takes_files || !call_place_files(&call->call, NULL, 0))
 		pool_placed(&call->call);
@@ -407,7 +402,7 @@ uint32_t pool_room(const struct executor *executor, const struct definition *pro
 	if (pool != NULL) {
 		const struct pool_child *child;
 		children = may_start(pool, loop_now(executor->loop)) ? options->pool_children - pool->child_count : 0;
-		TAILQ_FOREACH (child, &pool->children, link) {
+		TAILQ_FOREACH(child, &pool->children, link) {
 			if (child->ending || child->overdue_count > 0)
 				continue;
 			children++;

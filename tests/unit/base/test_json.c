@@ -43,31 +43,10 @@ static void every_kind_of_value_is_accepted(void **state)
 {
 	(void)state;
 	static const char *const texts[] = {
-		"null",
-		"true",
-		"false",
-		"0",
-		"-0",
-		"10",
-		"-1.5",
-		"1e5",
-		"1E+5",
-		"1.25e-10",
-		"123456789012345678901234567890",
-		"\"\"",
-		"\"a\"",
-		"\"\\\"\\\\\\/\\b\\f\\n\\r\\t\"",
-		"\"\\u0041\\ud83d\\ude00\\uFFFF\"",
-		"[]",
-		"{}",
-		"[ ]",
-		"{ }",
-		"[1,2]",
-		"[[],[[]],{}]",
-		"{\"a\":1,\"b\":{\"a\":2}}",
-		" \t\r\n{ \"a\" : [ 1 , 2 ] } \n",
-		"\"twenty characters and more of plain text\"",
-		"\"\x7f\"",
+		"null", "true", "false", "0", "-0", "10", "-1.5", "1e5", "1E+5", "1.25e-10", "123456789012345678901234567890",
+		"\"\"", "\"a\"", "\"\\\"\\\\\\/\\b\\f\\n\\r\\t\"", "\"\\u0041\\ud83d\\ude00\\uFFFF\"", "[]", "{}", "[ ]", "{ }",
+		"[1,2]", "[[],[[]],{}]", "{\"a\":1,\"b\":{\"a\":2}}", " \t\r\n{ \"a\" : [ 1 , 2 ] } \n",
+		"\"twenty characters and more of plain text\"", "\"\x7f\"",
 	};
 	for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
 		accepts(texts[i]);
@@ -93,9 +72,7 @@ static void malformed_text_is_refused_with_place_and_cause(void **state)
 	refuses("nul", "byte 0: expected a value, found 'n'");
 	refuses("truer", "byte 4: expected the end of the text, found 'r'");
 	refuses("'a'", "byte 0: expected a value, found '''");
-	refuses("\xEF\xBB\xBF"
-	        "1",
-	        "byte 0: expected a value, found byte 0xef");
+	refuses("\xEF\xBB\xBF" "1", "byte 0: expected a value, found byte 0xef");
 	refuses("/**/1", "byte 0: expected a value, found '/'");
 	refuses("\v1", "byte 0: expected a value, found byte 0x0b");
 	refuses("NaN", "byte 0: expected a value, found 'N'");
@@ -129,7 +106,8 @@ static void malformed_strings_are_refused(void **state)
 	refuses("\"\\", "byte 2: expected one of \" \\ / b f n r t u after \\, found the end of the text");
 	refuses("\"\\u12g4\"", "byte 1: expected four hex digits after \\u");
 	refuses("\"\\u12", "byte 1: expected four hex digits after \\u");
-	refuses_slice((struct slice){"\"\0\"", 3}, ERR_INVALID, "byte 1: unescaped control character 0x00 in a string");
+	refuses_slice((struct slice){"\"\0\"", 3}, ERR_INVALID,
+	              "byte 1: unescaped control character 0x00 in a string");
 	refuses_slice((struct slice){"\"\\\0\"", 4}, ERR_INVALID,
 	              "byte 2: expected one of \" \\ / b f n r t u after \\, found byte 0x00");
 }
@@ -146,8 +124,7 @@ static void every_byte_of_a_string_is_looked_at(void **state)
 				text[0] = text[length + 1] = '"';
 				text[at] = (char)byte;
 				bool good = byte >= 0x20 && byte < 0x80 && byte != '"' && byte != '\\';
-				assert_int_equal(json_check((struct slice){text, length + 2}, NULL),
-				                 good ? 0 : ERR_INVALID);
+				assert_int_equal(json_check((struct slice){text, length + 2}, NULL), good ? 0 : ERR_INVALID);
 			}
 		}
 	}
@@ -175,25 +152,9 @@ static void utf8_is_strict(void **state)
 	accepts("\"\xC2\x80 \xDF\xBF \xE0\xA0\x80 \xED\x9F\xBF \xEE\x80\x80 \xEF\xBF\xBF \xF0\x90\x80\x80 "
 	        "\xF4\x8F\xBF\xBF\"");
 	static const char *const bad[] = {
-		"\x80",
-		"\xBF",
-		"\xC0\x80",
-		"\xC1\xBF",
-		"\xC2",
-		"\xC2\x41",
-		"\xE0\x80\x80",
-		"\xE0\x9F\xBF",
-		"\xED\xA0\x80",
-		"\xED\xBF\xBF",
-		"\xE2\x82",
-		"\xE2\x82\x41",
-		"\xF0\x80\x80\x80",
-		"\xF0\x8F\xBF\xBF",
-		"\xF4\x90\x80\x80",
-		"\xF5\x80\x80\x80",
-		"\xF0\x9F\x98",
-		"\xFE",
-		"\xFF",
+		"\x80",             "\xBF",         "\xC0\x80",         "\xC1\xBF",     "\xC2",             "\xC2\x41",
+		"\xE0\x80\x80",     "\xE0\x9F\xBF", "\xED\xA0\x80",     "\xED\xBF\xBF", "\xE2\x82",         "\xE2\x82\x41",
+		"\xF0\x80\x80\x80", "\xF0\x8F\xBF\xBF", "\xF4\x90\x80\x80", "\xF5\x80\x80\x80", "\xF0\x9F\x98", "\xFE", "\xFF",
 		"\xF0\x9F\x41\x80",
 	};
 	for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
@@ -434,8 +395,7 @@ static void quote_escapes_what_must_be(void **state)
 static void quote_replaces_what_is_no_text(void **state)
 {
 	(void)state;
-	assert_quoted(SLICE("a\0b"), "\"a\xEF\xBF\xBD"
-	                             "b\"");
+	assert_quoted(SLICE("a\0b"), "\"a\xEF\xBF\xBD" "b\"");
 	assert_quoted(SLICE("a\xFF\xC3"), "\"a\xEF\xBF\xBD\xEF\xBF\xBD\"");
 	assert_quoted(SLICE("\xC3("), "\"\xEF\xBF\xBD(\"");
 	assert_quoted(SLICE("\xED\xA0\x80"), "\"\xEF\xBF\xBD\xEF\xBF\xBD\xEF\xBF\xBD\"");
@@ -477,9 +437,8 @@ static void integers_are_read_exactly(void **state)
 	assert_int_equal(json_integer(SLICE("-0"), 0, 0, &number), 0);
 	assert_true(number == 0);
 	number = 7;
-	static const char *const bad[] = {
-		"101", "-1",    "1.0",  "1e2", "9223372036854775808", "99999999999999999999", "null",
-		"[]",  "\"1\"", "true", "-"};
+	static const char *const bad[] = {"101",  "-1", "1.0",  "1e2",    "9223372036854775808", "99999999999999999999",
+	                                  "null", "[]", "\"1\"", "true", "-"};
 	for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
 		assert_int_equal(json_integer(slice_of(bad[i]), 0, 100, &number), ERR_INVALID);
 	assert_int_equal(json_integer(SLICE("-9223372036854775809"), LLONG_MIN, LLONG_MAX, &number), ERR_INVALID);

@@ -13,12 +13,11 @@
 static void print_tokens(struct slice text, struct diagnostics *diagnostics, struct buffer *out)
 {
 	static const char *const kinds[] = {
-		"END",  "BAD",  "UPPER", "LOWER",      "STRING", "SIZE",  "NUMBER", "DURATION", "FORMAT",
-		"case", "each", "in",    "race",       "try",    "else",  "fail",   "undo",     "after",
-		"with", "as",   "left",  "right",      "true",   "false", "null",   "sleep",    "signal",
-		"{",    "}",    "(",     ")",          "[",      "]",     ",",      ":",        "=",
-		"->",   "|",    "+",     "*",          ".",      "@",     "-",      "/",        "%",
-		"!",    "&&",   "||",    "COMPARISON", "?",      "??",    "...",    "_",
+		"END",  "BAD",  "UPPER", "LOWER", "STRING", "SIZE", "NUMBER", "DURATION", "FORMAT", "case", "each",  "in",   "race",
+		"try",  "else", "fail",  "undo",  "after",  "with",   "as",       "left", "right", "true", "false",
+		"null", "sleep", "signal",
+		"{", "}", "(", ")", "[", "]", ",", ":", "=", "->", "|", "+", "*", ".", "@",
+		"-", "/", "%", "!", "&&", "||", "COMPARISON", "?", "??", "...", "_",
 	};
 	struct source source = {SLICE("test.flow"), text, 0};
 	struct lexer lexer;
@@ -198,18 +197,13 @@ static void what_is_no_text_is_refused(void **state)
 	expect_errors(SLICE("\xC2\x85"), "", "0+2 the control character U+0085 is not allowed in a source file\n");
 	expect_errors(SLICE("a \xFF\xFE\xC0\x80 b"), "LOWER:a LOWER:b!", "2+4 this is not valid UTF-8\n");
 	expect_errors(SLICE("# \xE2\x82"), "", "2+2 this is not valid UTF-8\n");
-	expect_errors(SLICE("a\xC2\xA0"
-	                    "b"),
-	              "LOWER:a LOWER:b!", "1+2 U+00A0 looks like a space, but is not one\n");
+	expect_errors(SLICE("a\xC2\xA0" "b"), "LOWER:a LOWER:b!", "1+2 U+00A0 looks like a space, but is not one\n");
 }
 
 static void names_are_plain(void **state)
 {
 	(void)state;
-	expect_errors(SLICE("gr\xC3\xB6\xC3\x9F"
-	                    "e x"),
-	              "LOWER:gr\xC3\xB6\xC3\x9F"
-	              "e! LOWER:x",
+	expect_errors(SLICE("gr\xC3\xB6\xC3\x9F" "e x"), "LOWER:gr\xC3\xB6\xC3\x9F" "e! LOWER:x",
 	              "0+7 names are made of A-Z, a-z, 0-9 and _\n");
 	expect_errors(SLICE("_x __"), "LOWER:_x! LOWER:__!",
 	              "0+2 a name must begin with a letter; _ is only valid by itself\n"
@@ -228,8 +222,7 @@ static void slips_are_read_as_what_they_mean(void **state)
 	expect_errors(SLICE("/* b"), "", "0+2 comments begin with #\n");
 	expect_errors(SLICE("'b c' d"), "STRING:'b c'! LOWER:d", "0+5 strings are written in double quotes\n");
 	expect_errors(SLICE("it's"), "LOWER:it BAD:'! LOWER:s", "2+1 strings are written in double quotes\n");
-	expect_tokens("n-1 n -1 (-1) n -1 -> n",
-	              "LOWER:n - NUMBER:1 LOWER:n - NUMBER:1 ( NUMBER:-1 ) LOWER:n NUMBER:-1 -> LOWER:n");
+	expect_tokens("n-1 n -1 (-1) n -1 -> n", "LOWER:n - NUMBER:1 LOWER:n - NUMBER:1 ( NUMBER:-1 ) LOWER:n NUMBER:-1 -> LOWER:n");
 	expect_tokens("/ % ! && || >= == <", "/ % ! && || COMPARISON COMPARISON COMPARISON");
 	expect_tokens("f\"a{g(\"}\")}\" f \"a\"", "FORMAT:f\"a{g(\"}\")}\" LOWER:f STRING:\"a\"");
 	expect_errors(SLICE("n ^ m"), "LOWER:n BAD:^! LOWER:m", "2+1 there is no power operator\n");

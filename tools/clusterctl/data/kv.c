@@ -34,8 +34,7 @@ bool check_text(const char *word, const char *what)
 		return true;
 	fprintf(stderr, "clusterctl: %s is not valid UTF-8: ", what);
 	for (const char *at = word; *at != '\0'; at++)
-		fprintf(stderr, (unsigned char)*at > ' ' && (unsigned char)*at < 0x7f ? "%c" : "\\x%02x",
-		        (unsigned char)*at);
+		fprintf(stderr, (unsigned char)*at > ' ' && (unsigned char)*at < 0x7f ? "%c" : "\\x%02x", (unsigned char)*at);
 	fputc('\n', stderr);
 	return false;
 }
@@ -43,8 +42,8 @@ bool check_text(const char *word, const char *what)
 /* --- put, delete --------------------------------------------------------------------------------------------------- */
 
 /* --if-version and --if-absent. */
-static bool read_condition(const char *version, const char *absent, bool may_be_absent,
-                           protobuf_c_boolean *ret_conditional, uint64_t *ret_version)
+static bool read_condition(const char *version, const char *absent, bool may_be_absent, protobuf_c_boolean *ret_conditional,
+                           uint64_t *ret_version)
 {
 	if (version != NULL && absent != NULL) {
 		fprintf(stderr, "clusterctl: --if-version and --if-absent cannot be used together\n");
@@ -127,8 +126,7 @@ int run_kv_put(struct context *context, const struct arguments *arguments)
 #define DELETE_BATCH 128 /* the most writes that a transaction may have */
 
 /* Deletes one page of keys in one transaction, which bounds the work of a log entry. `after` becomes the last key, or NULL at the end. */
-static int delete_batch(struct context *context, const char *prefix, char **after, uint64_t *count,
-                        struct clusterd_error *error)
+static int delete_batch(struct context *context, const char *prefix, char **after, uint64_t *count, struct clusterd_error *error)
 {
 	struct clusterd_client *client = client_library(context->client);
 	struct clusterd_reply *reply;
@@ -180,9 +178,7 @@ int kv_delete_prefix(struct context *context, const char *prefix, uint64_t *coun
 	while (code == 0 && after != NULL);
 	mem_free(after);
 	if (code != 0 && *count > 0)
-		fprintf(stderr,
-		        "clusterctl: stopped after deleting %" PRIu64 " keys; run the command again to continue\n",
-		        *count);
+		fprintf(stderr, "clusterctl: stopped after deleting %" PRIu64 " keys; run the command again to continue\n", *count);
 	return code == 0 ? EXIT_DONE : report_failure(context, &error);
 }
 
@@ -244,8 +240,7 @@ int run_kv_get(struct context *context, const struct arguments *arguments)
 		safe_streams_payload(value.data, value.size);
 		if (isatty(STDOUT_FILENO))
 			putchar('\n');
-	} else if (reply.response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_KEYS &&
-	           reply.response->keys->n_keys == 1) {
+	} else if (reply.response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_KEYS && reply.response->keys->n_keys == 1) {
 		const Clusterd__Wire__Key *key = reply.response->keys->keys[0];
 		struct buffer object = BUFFER_EMPTY;
 		buffer_append_string(&object, "{\"key\":");
@@ -411,8 +406,7 @@ int run_kv_watch(struct context *context, const struct arguments *arguments)
 		return EXIT_USAGE;
 	if ((prefix != NULL && arguments->value_count > 0) ||
 	    (flag_given(arguments, "--from") && flag_given(arguments, "--state"))) {
-		fprintf(stderr,
-		        "clusterctl: KEY cannot be used with --prefix, and --from cannot be used with --state\n");
+		fprintf(stderr, "clusterctl: KEY cannot be used with --prefix, and --from cannot be used with --state\n");
 		return EXIT_USAGE;
 	}
 	options.prefix = arguments->value_count == 0;

@@ -30,13 +30,13 @@ struct session {
 	const struct exec_call *call;
 	uint64_t exec;
 	char input[PIECE_SIZE];
-	size_t input_size; /* read, and not taken so far */
+	size_t input_size;      /* read, and not taken so far */
 	uint64_t input_offset;
 	bool input_over;
 	uint64_t out_taken;
 	uint64_t err_taken;
 	Clusterd__Wire__ExecTerminal *terminal; /* NULL: the command gets pipes */
-	msec asked;                             /* when anything was, last */
+	msec asked; /* when anything was, last */
 };
 
 /* What stdin has by now; never waits. */
@@ -52,8 +52,7 @@ static void look_at_input(struct session *session)
 	session->input_over = size <= 0;
 }
 
-static int exchange(struct session *session, Clusterd__Wire__Request *request, struct slice payload,
-                    struct reply *ret_reply)
+static int exchange(struct session *session, Clusterd__Wire__Request *request, struct slice payload, struct reply *ret_reply)
 {
 	struct context *context = session->context;
 	if (session->call->partner != NULL)
@@ -62,8 +61,7 @@ static int exchange(struct session *session, Clusterd__Wire__Request *request, s
 	int code = client_ask(context->client, request, payload, ret_reply, &context->error);
 	if (code == 0 && ret_reply->response->body_case != CLUSTERD__WIRE__RESPONSE__BODY_EXEC) {
 		reply_finish(ret_reply);
-		code = error_set(&context->error, ERR_INVALID,
-		                 "unexpected response from the node (expected command output)");
+		code = error_set(&context->error, ERR_INVALID, "unexpected response from the node (expected command output)");
 	}
 	return code;
 }
@@ -117,13 +115,11 @@ static bool print_all(struct session *session, int descriptor, struct slice byte
 	while (bytes.size > 0 && !interrupt_has_come() && !is_late(session)) {
 		struct reply again;
 		bool has_room = poll(&room, 1, SIGN_MS) == 1;
-		if (client_clock(session->context->client) - session->asked >= SIGN_MS &&
-		    go_on(session, false, &again) == 0)
+		if (client_clock(session->context->client) - session->asked >= SIGN_MS && go_on(session, false, &again) == 0)
 			reply_finish(&again);
 		if (!has_room)
 			continue;
-		ssize_t size = write(descriptor, bytes.data,
-		                     bytes.size < PIPE_BUF ? bytes.size : PIPE_BUF); /* that much does not block */
+		ssize_t size = write(descriptor, bytes.data, bytes.size < PIPE_BUF ? bytes.size : PIPE_BUF); /* that much does not block */
 		if (size < 0 && errno != EINTR && errno != EAGAIN)
 			return false;
 		if (size > 0)
@@ -288,8 +284,8 @@ static int find_running_task(struct context *context, const char *name, const ch
 	struct job_ref job;
 	int code = find_job(context, name, &job);
 	struct waiting waiting = {.context = context, .interval = 50, .limit = START_MS};
-	while (code == 0 && (code = ask_row(context, SQL(RUNNING_TASK, job.text, task), &row)) == 0 &&
-	       cell_number(row, 2) != 0 && wait_more(&waiting, NULL) == 0)
+	while (code == 0 && (code = ask_row(context, SQL(RUNNING_TASK, job.text, task), &row)) == 0 && cell_number(row, 2) != 0 &&
+	       wait_more(&waiting, NULL) == 0)
 		continue;
 	if (code == 0 && (row.size == 0 || cell_number(row, 2) != 0))
 		code = FAIL_WITH(EXIT_FAILED, "job %s has no running task%s%s\nSee: clusterctl job status %s", name,

@@ -11,7 +11,7 @@
 
 /* What a task has written, from whichever node has it: piece by piece, each asked for when the one before it is printed. */
 
-#define LOOK_MS 100 /* for more, when there was none; longer and longer, up to */
+#define LOOK_MS 100     /* for more, when there was none; longer and longer, up to */
 #define LOOK_MAX_MS 500
 
 int read_piece(const struct source *source, int64_t offset, uint32_t size, struct reply *ret_reply)
@@ -23,8 +23,7 @@ int read_piece(const struct source *source, int64_t offset, uint32_t size, struc
 	                   ret_reply);
 	if (code == 0 && ret_reply->response->body_case != CLUSTERD__WIRE__RESPONSE__BODY_OUTPUT) {
 		reply_finish(ret_reply);
-		code = error_set(&context->error, ERR_INVALID,
-		                 "unexpected response from the node (expected task output)");
+		code = error_set(&context->error, ERR_INVALID, "unexpected response from the node (expected task output)");
 	}
 	return code;
 }
@@ -61,8 +60,7 @@ int find_tail(const struct source *source, uint64_t lines, int64_t *ret_offset)
 void tell_gap(int64_t from, uint64_t begin)
 {
 	if (begin > (uint64_t)from)
-		fprintf(stderr,
-		        "clusterctl: %" PRIu64 " bytes of output are missing here: they are no longer retained\n",
+		fprintf(stderr, "clusterctl: %" PRIu64 " bytes of output are missing here: they are no longer retained\n",
 		        begin - (uint64_t)from);
 }
 
@@ -110,8 +108,7 @@ static int find_task(struct source *source, const char *job, const char *task)
 	if (code != 0 || source->allocation != 0 || (code = need_row(source->context, "job", "job", job)) != 0)
 		return code;
 	if (task[0] != '\0')
-		return FAIL_WITH(EXIT_FAILED, "task %s of job %s has not been placed\nSee: clusterctl job status %s",
-		                 task, job, job);
+		return FAIL_WITH(EXIT_FAILED, "task %s of job %s has not been placed\nSee: clusterctl job status %s", task, job, job);
 	return FAIL_WITH(EXIT_FAILED, "no task of job %s has been placed\nSee: clusterctl job status %s", job, job);
 }
 
@@ -121,8 +118,7 @@ int find_allocation(struct context *context, const char *id, uint64_t *ret_alloc
 	int code = find_source(&source, SQL(ALLOCATION_NODE, id));
 	*ret_allocation = source.allocation;
 	*ret_node = source.node;
-	return code == 0 && source.allocation == 0 ? FAIL_WITH(EXIT_FAILED, "there is no allocation with the id %s", id)
-	                                           : code;
+	return code == 0 && source.allocation == 0 ? FAIL_WITH(EXIT_FAILED, "there is no allocation with the id %s", id) : code;
 }
 
 static int print_output(struct source *source, const char *follow, const char *tail)
@@ -132,8 +128,7 @@ static int print_output(struct source *source, const char *follow, const char *t
 	int64_t end = INT64_MAX;
 	if (tail != NULL && !parse_number(tail, "--tail", &lines))
 		return EXIT_USAGE;
-	if ((tail != NULL && find_tail(source, lines, &offset) != 0) ||
-	    (follow == NULL && find_tail(source, 0, &end) != 0))
+	if ((tail != NULL && find_tail(source, lines, &offset) != 0) || (follow == NULL && find_tail(source, 0, &end) != 0))
 		return report(source->context);
 	if (follow != NULL) {
 		client_end_with_reader(source->context->client);
@@ -188,10 +183,8 @@ int run_job_logs(struct context *context, const struct arguments *arguments)
 	if (code == 0)
 		code = find_task(&source, job.text, task != NULL ? task : "");
 	if (code == 0 && flag_given(arguments, "--build") && task == NULL && !flag_given(arguments, "--follow"))
-		code = find_source(&source,
-		                   SQL(LAST_CRASH, job.text)); /* the newest task may not have written its error yet */
-	return code != 0 ? code
-	                 : print_output(&source, flag_value(arguments, "--follow"), flag_value(arguments, "--tail"));
+		code = find_source(&source, SQL(LAST_CRASH, job.text)); /* the newest task may not have written its error yet */
+	return code != 0 ? code : print_output(&source, flag_value(arguments, "--follow"), flag_value(arguments, "--tail"));
 }
 
 /* An isolated task may not query the catalog. For its own output it need not, because it talks to its own node. */
@@ -215,6 +208,5 @@ int run_allocation_logs(struct context *context, const struct arguments *argumen
 	int code = need_client(context);
 	if (code == 0 && !is_own_allocation(&source, arguments->values[0]))
 		code = find_allocation(context, arguments->values[0], &source.allocation, &source.node);
-	return code != 0 ? code
-	                 : print_output(&source, flag_value(arguments, "--follow"), flag_value(arguments, "--tail"));
+	return code != 0 ? code : print_output(&source, flag_value(arguments, "--follow"), flag_value(arguments, "--tail"));
 }
