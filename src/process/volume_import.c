@@ -4,12 +4,12 @@
 #include "base/memory.h"
 #include "base/table.h"
 #include "os/file.h"
+#include "os/file_glob.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
-#include <glob.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -451,7 +451,7 @@ static void expire_copies(struct walk *walk)
 	glob_t found = {0};
 	name_copy(&all, NULL);
 	char *pattern = copy_path(all.top, all.copy, REPLACED);
-	glob(pattern, GLOB_NOESCAPE, NULL, &found);
+	file_glob((struct slice){pattern, (size_t)(basename(pattern) - pattern)}, basename(pattern), 0, &found);
 	size_t count = found.gl_pathc + walk->only_names;
 	for (size_t i = 0; i + IMPORT_COPIES_KEPT < count && strstr(found.gl_pathv[i], walk->copy) == NULL; i++) {
 		if (!walk->only_names)

@@ -4,12 +4,12 @@
 #include "base/memory.h"
 #include "daemon/services/read_only_members.h"
 #include "executor/tasks/volume_files.h"
+#include "os/file_glob.h"
 #include "process/program.h"
 #include "process/volume_import.h"
 
 #include <assert.h>
 #include <errno.h>
-#include <glob.h>
 #include <inttypes.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -247,14 +247,12 @@ void volume_archive_destroy(struct volume_archive *archive)
 
 void volume_remove_uploads(const char *volumes, const char *suffix, long age)
 {
-	char *pattern = mem_format("%s%s", volumes, suffix);
 	glob_t found = {0};
 	struct stat status;
-	glob(pattern, GLOB_NOSORT | GLOB_NOESCAPE, NULL, &found);
+	file_glob(slice_of(volumes), suffix, GLOB_NOSORT, &found);
 	for (size_t i = 0; i < found.gl_pathc; i++) {
 		if (lstat(found.gl_pathv[i], &status) == 0 && (age == 0 || time(NULL) - status.st_mtime > age))
 			volume_remove(found.gl_pathv[i], NULL);
 	}
 	globfree(&found);
-	mem_free(pattern);
 }

@@ -8,6 +8,7 @@
 #include "executor/tasks/volume_files.h"
 #include "executor/tasks/volume_records.h"
 #include "os/file.h"
+#include "os/file_glob.h"
 #include "process/volume_import.h"
 #include "proto/wire.pb-c.h"
 #include "sandbox/isolation.h"
@@ -17,7 +18,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fts.h>
-#include <glob.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -129,8 +129,7 @@ static int survey(const struct move_step *step, struct json_writer *json, struct
 	snprintf(text, sizeof text, "%.*s", (int)(strrchr(step->path, '/') - step->path), step->path);
 	int64_t spare = room_spare_at(
 		text, file_same_disk(text, step->data_directory) ? ROOM_FOR_MOVE : ROOM_ON_OTHER_DISK, 0);
-	snprintf(text, sizeof text, "%s{" IMPORT_UPLOAD "*," IMPORT_ACTIVE "}", step->path);
-	glob(text, GLOB_BRACE | GLOB_NOESCAPE, NULL, &uploads);
+	file_glob(slice_of(step->path), "{" IMPORT_UPLOAD "*," IMPORT_ACTIVE "}", GLOB_BRACE, &uploads);
 	json_write_string(json, "upload", uploads.gl_pathc > 0 ? uploads.gl_pathv[0] : "");
 	json_write_bool(json, "exists", copy.exists);
 	json_write_string(json, "mount", copy.exists && volume_is_mount_point(step->path) ? step->path : "");

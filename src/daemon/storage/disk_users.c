@@ -14,10 +14,10 @@
 #include "net/jobs.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "os/file_glob.h"
 #include "os/log.h"
 #include "store/room.h"
 
-#include <glob.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdarg.h>
@@ -134,7 +134,7 @@ static void count_running(struct survey *survey, const struct directory_user *us
 static void count_volumes(struct survey *survey)
 {
 	glob_t found = {0};
-	glob(format(survey, "%s/*/*.*", survey->volumes), GLOB_NOESCAPE, NULL, &found);
+	file_glob(slice_of(survey->volumes), "/*/*.*", 0, &found);
 	for (size_t i = 0; i < found.gl_pathc; i++) {
 		if (!count_user(survey, measure(survey, found.gl_pathv[i])))
 			continue;

@@ -3,11 +3,11 @@
 
 #include "base/memory.h"
 #include "executor/tasks/volume_files.h"
+#include "os/file_glob.h"
 #include "sandbox/isolation.h"
 #include "workflow/types/file_value.h"
 
 #include <fcntl.h>
-#include <glob.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -117,8 +117,7 @@ void prepared_mark_used(const char *volume_directory, struct slice hash)
 void prepared_remove_output(const char *volume_directory)
 {
 	glob_t found = {0};
-	char *pattern = mem_format("%s/" PREPARED_STEPS "/*/*/of-*.log", volume_directory);
-	glob(pattern, GLOB_NOSORT, NULL, &found);
+	file_glob(slice_of(volume_directory), "/" PREPARED_STEPS "/*/*/of-*.log", GLOB_NOSORT, &found);
 	for (size_t i = 0; i < found.gl_pathc; i++) {
 		const char *log = found.gl_pathv[i];
 		char *path = mem_format("%.*s/lock", (int)(strrchr(log, '/') - log), log);
@@ -130,7 +129,6 @@ void prepared_remove_output(const char *volume_directory)
 		mem_free(path);
 	}
 	globfree(&found);
-	mem_free(pattern);
 }
 
 /* A ready environment needs no script, unless the PATH that must be extended is that of an image. */

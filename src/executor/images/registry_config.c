@@ -5,8 +5,8 @@
 
 #include "base/json.h"
 #include "base/line_ends.h"
+#include "os/file_glob.h"
 
-#include <glob.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -159,7 +159,7 @@ static void read_file(struct reader *reader, const char *path)
 static void read_directory(struct reader *reader, const char *parent)
 {
 	glob_t found;
-	if (glob(path_join(&pull_order.arena, parent, "registries.conf.d/*.conf"), 0, NULL, &found) != 0)
+	if (file_glob(slice_of(path_join(&pull_order.arena, parent, "registries.conf.d")), "/*.conf", 0, &found) != 0)
 		return;
 	for (size_t i = 0; i < found.gl_pathc; i++)
 		read_file(reader, found.gl_pathv[i]);

@@ -1,5 +1,6 @@
 /* The file operations of src/os. */
 #include "os/file.h"
+#include "os/file_glob.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -71,11 +72,25 @@ static void reading_stops_at_the_limit(void **state)
 	buffer_finish(&out);
 }
 
+static void the_prefix_of_a_pattern_has_no_wildcards(void **state)
+{
+	(void)state;
+	glob_t found = {0};
+	assert_int_equal(mkdir("d[1]{a,b}*\\", 0700), 0);
+	close(creat("d[1]{a,b}*\\/x.log", 0600));
+	assert_int_equal(file_glob(SLICE("d[1]{a,b}*\\"), "/{*.log,y}", GLOB_BRACE, &found), 0);
+	assert_int_equal(found.gl_pathc, 1);
+	assert_string_equal(found.gl_pathv[0], "d[1]{a,b}*\\/x.log");
+	globfree(&found);
+	assert_int_equal(file_glob(SLICE("d*"), "/*.log", 0, &found), GLOB_NOMATCH);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_replacement_has_its_own_mode_and_leaves_nothing),
 		cmocka_unit_test(reading_stops_at_the_limit),
+		cmocka_unit_test(the_prefix_of_a_pattern_has_no_wildcards),
 		cmocka_unit_test(removing_a_tree_follows_no_link),
 	};
 	return cmocka_run_group_tests(tests, enter, leave);
