@@ -3,6 +3,8 @@
  * it for a moment, the only effect is duplicate messages. */
 #include "bridge.h"
 
+#include "records/version.h"
+
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,7 +13,9 @@
 #define CONFIRMATION_POLL_MS 5
 #define WARNING_INTERVAL_MS 5000
 #define FAILURE_PAUSE_MS 5000
-#define PAUSED_SQL "SELECT 1 FROM setting WHERE name = 'paused' AND value = 'true'"
+#define CLUSTER_SQL                                                                       \
+	"SELECT (SELECT 1 FROM setting WHERE name = 'paused' AND value = 'true'), value," \
+	" (SELECT CAST(value AS INTEGER) FROM meta WHERE key = 'machine_version') FROM meta WHERE key = 'cluster_id'"
 
 static const char *const metric_names[METRICS] = {
 	"active",          "position",     "events_missed", "assignments", "commands",
@@ -74,8 +78,8 @@ static void leave_election(struct bridge *bridge)
 	results_destroy(bridge->results);
 	connection_close(bridge->connection);
 	clusterd_contender_destroy(bridge->contender);
-	clusterd_request_cancel(bridge->pause_query);
-	bridge->pause_query = NULL;
+	clusterd_request_cancel(bridge->cluster_query);
+	bridge->cluster_query = NULL;
 	bridge->cluster = CLUSTER_UNKNOWN;
 	bridge->calls = NULL;
 	bridge->results = NULL;
@@ -83,20 +87,22 @@ static void leave_election(struct bridge *bridge)
 	bridge->contender = NULL;
 	bridge->campaign_ms = bridge->now_ms + (bridge->failed ? FAILURE_PAUSE_MS : RETRY_MS);
 	bridge->failed = false;
+	bridge->is_started = false;
 	bridge->metrics[METRIC_ACTIVE] = 0;
 }
 
 static void activate(struct bridge *bridge)
 {
-	clusterd_extension_log(bridge->extension, CLUSTERD_LOG_INFO, "this node runs the bridge for the topics %s.*",
-	                       bridge->options.prefix);
-	bridge->metrics[METRIC_ACTIVE] = 1;
+	bridge->is_started = true;
 	if (bridge->options.results)
 		bridge->results = results_create(bridge);
 	if (bridge->options.consumes[TOPIC_COMMAND])
 		bridge->readers[TOPIC_COMMAND] = reader_create(bridge, TOPIC_COMMAND, command_handle);
-	if (!bridge->options.consumes[TOPIC_SEQUENCE_REQUEST])
-		return;
+}
+
+/* A bridge that cannot use its prefix takes no calls, because their attempts would time out. */
+static void serve_calls(struct bridge *bridge)
+{
 	bridge->calls = calls_create(bridge);
 	if (bridge->calls != NULL)
 		bridge->readers[TOPIC_SEQUENCE_REQUEST] = reader_create(bridge, TOPIC_SEQUENCE_REQUEST, calls_handle);
@@ -104,19 +110,28 @@ static void activate(struct bridge *bridge)
 		bridge->failed = true;
 }
 
-static void pause_read(void *context, struct clusterd_reply *reply, const struct clusterd_error *error)
+static void cluster_read(void *context, struct clusterd_reply *reply, const struct clusterd_error *error)
 {
 	struct bridge *bridge = context;
 	struct slice rows;
-	bridge->pause_query = NULL;
-	bridge->pause_query_ms = bridge->now_ms + RETRY_MS;
+	bridge->cluster_query = NULL;
+	bridge->cluster_query_ms = bridge->now_ms + RETRY_MS;
 	bridge_wake(bridge);
 	if (error != NULL) {
-		bridge_warn(bridge, "cannot read the setting paused, retrying: %s", error->text);
+		bridge_warn(bridge, "cannot read the id of the cluster and the setting paused, retrying: %s",
+		            error->text);
 		return;
 	}
 	rows.data = clusterd_reply_value(reply, &rows.size);
-	bool paused = !slice_is(json_at(rows, 0), "null");
+	struct slice row = json_at(rows, 0);
+	uint64_t version = 0;
+	bridge->is_upgraded = value_integer(json_at(row, 2), &version) && version >= FEATURE_KAFKA_BRIDGE;
+	if (bridge->cluster == CLUSTER_RUNNING || !value_is_string(json_at(row, 1)))
+		return;
+	char *id = value_unquote(json_at(row, 1));
+	snprintf(bridge->cluster_id, sizeof bridge->cluster_id, "%s", id);
+	free(id);
+	bool paused = !slice_is(json_at(row, 0), "null");
 	if (paused && bridge->cluster != CLUSTER_PAUSED)
 		clusterd_extension_log(bridge->extension, CLUSTERD_LOG_WARNING,
 		                       "the cluster is paused; the bridge starts when the setting paused is false");
@@ -126,12 +141,12 @@ static void pause_read(void *context, struct clusterd_reply *reply, const struct
 /* A backup that is restored for a drill must not use the topics and offsets of the cluster that it was taken from. */
 static bool may_start(struct bridge *bridge)
 {
-	if (bridge->cluster == CLUSTER_RUNNING)
+	if (bridge->cluster == CLUSTER_RUNNING && bridge->is_upgraded)
 		return true;
-	if (bridge->pause_query == NULL && bridge->now_ms >= bridge->pause_query_ms)
-		bridge->pause_query = clusterd_query_begin(bridge->client, PAUSED_SQL, NULL, 0, REQUEST_TIMEOUT_MS,
-		                                           pause_read, bridge);
-	return false;
+	if (bridge->cluster_query == NULL && bridge->now_ms >= bridge->cluster_query_ms)
+		bridge->cluster_query = clusterd_query_begin(bridge->client, CLUSTER_SQL, NULL, 0, REQUEST_TIMEOUT_MS,
+		                                             cluster_read, bridge);
+	return bridge->cluster == CLUSTER_RUNNING;
 }
 
 static void run_flows(struct bridge *bridge)
@@ -146,8 +161,13 @@ static void run_flows(struct bridge *bridge)
 	bridge->failed = connection_is_broken(bridge->connection);
 	if (!open || bridge->failed)
 		return;
+	bridge->metrics[METRIC_ACTIVE] = !connection_meets_other_cluster(bridge->connection);
 	if (bridge->metrics[METRIC_ACTIVE] == 0)
+		return;
+	if (!bridge->is_started)
 		activate(bridge);
+	if (bridge->calls == NULL && connection_may_use(bridge->connection, TOPIC_SEQUENCE_REQUEST))
+		serve_calls(bridge);
 	for (size_t i = 0; i < INPUT_TOPICS; i++) {
 		if (bridge->readers[i] != NULL)
 			reader_run(bridge->readers[i]);
@@ -170,6 +190,7 @@ static void run(void *context)
 		enum clusterd_standing standing = clusterd_contender_standing(bridge->contender);
 		if (standing == CLUSTERD_HOLDS && !bridge->failed && may_start(bridge))
 			run_flows(bridge);
+		standby_run(bridge);
 		problems_run(bridge, standing == CLUSTERD_HOLDS);
 		if (standing == CLUSTERD_LOST || bridge->failed)
 			leave_election(bridge);
@@ -182,6 +203,7 @@ static void stop(void *state)
 {
 	struct bridge *bridge = state;
 	leave_election(bridge);
+	clusterd_request_cancel(bridge->standby.request);
 	problems_destroy(bridge->problems);
 	options_finish(&bridge->options);
 	free(bridge);
@@ -198,6 +220,9 @@ static int start(struct clusterd_extension *extension, void **ret_state, struct 
 		stop(bridge);
 		return code;
 	}
+	const char *key; /* No option is a secret, because passwords belong in the properties file. */
+	for (size_t i = 0; (key = clusterd_extension_option_key(extension, i)) != NULL; i++)
+		clusterd_extension_show_option(extension, key);
 	bridge->problems = problems_create(bridge);
 	bridge->timer = clusterd_timer_create(extension, run, bridge);
 	bridge_wake(bridge);

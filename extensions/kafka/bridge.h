@@ -5,6 +5,7 @@
 #ifndef KAFKA_BRIDGE_H
 #define KAFKA_BRIDGE_H
 
+#include "claim.h"
 #include "partitions.h"
 #include "message.h"
 
@@ -33,6 +34,8 @@ enum topic {
 
 struct options {
 	const char *prefix;
+	const char *take_over; /* This is the id of another cluster, or empty. */
+	char *summary;         /* It has a line NAME=VALUE for each option that all nodes must share. */
 	char topics[TOPICS][TOPIC_NAME_SIZE];
 	bool consumes[INPUT_TOPICS];
 	bool results;
@@ -65,6 +68,18 @@ int properties_read(struct options *options, const struct clusterd_extension *ex
 /* Returns a text of librdkafka, or a substitute if it may contain a password. */
 const char *properties_censor(const struct options *options, const char *text);
 
+/* standby.c */
+
+struct bridge;
+
+struct standby {
+	char key[TOPIC_NAME_SIZE + 16];
+	struct clusterd_request *request;
+	int64_t due_ms;
+};
+
+void standby_run(struct bridge *bridge);
+
 /* bridge.c */
 
 /* clang-format off */
@@ -85,12 +100,16 @@ struct bridge {
 	int64_t quiet_ms;                                                  /* no warning is logged before this time */
 	bool failed;                                                       /* this node must hand the bridge over */
 	enum { CLUSTER_UNKNOWN, CLUSTER_PAUSED, CLUSTER_RUNNING } cluster; /* as read after winning the election */
-	struct clusterd_request *pause_query;
-	int64_t pause_query_ms; /* when to ask again */
+	char cluster_id[CLUSTER_ID_SIZE];
+	bool is_upgraded; /* The cluster has the state machine of release 0.11, or a later one. */
+	struct clusterd_request *cluster_query;
+	int64_t cluster_query_ms; /* when to ask again */
+	struct standby standby;
 	int64_t metrics[METRICS];
 	struct problems *problems;
 	size_t batch_max[TOPICS]; /* the bytes that may be on their way, once a batch was too large; 0: any number */
 	/* These exist only while this node runs the bridge. */
+	bool is_started;
 	struct connection *connection;
 	struct reader *readers[INPUT_TOPICS];
 	struct results *results;
@@ -104,7 +123,7 @@ void bridge_warn(struct bridge *bridge, const char *format, ...) __attribute__((
 /* problems.c */
 
 /* A topic can be held up at each of these. */
-enum stage { STAGE_LOOKUP, STAGE_TRANSFER, STAGE_CLUSTER, STAGES };
+enum stage { STAGE_LOOKUP, STAGE_CLAIM, STAGE_TRANSFER, STAGE_CLUSTER, STAGES };
 
 struct problems *problems_create(struct bridge *bridge);
 void problems_destroy(struct problems *problems); /* accepts NULL */
@@ -119,6 +138,11 @@ void problems_note_client_error(struct bridge *bridge, const char *text);
 void problems_note_loss(struct bridge *bridge, enum topic topic, const struct loss *loss);
 void problem_begin_slots(struct bridge *bridge, const char *holder, size_t held, const char *waiting);
 void problem_end_slots(struct bridge *bridge);
+void problem_begin_prefix(struct bridge *bridge, const char *owner);
+void problem_end_prefix(struct bridge *bridge);
+/* The arguments are NAME=VALUE, on this node and on the one that runs the bridge. */
+void problem_begin_options(struct bridge *bridge, struct slice own, struct slice other);
+void problem_end_options(struct bridge *bridge);
 
 /* connection.c */
 
@@ -147,6 +171,9 @@ bool connection_is_broken(const struct connection *connection); /* it must be cl
 void connection_close(struct connection *connection);           /* returns immediately; accepts NULL */
 /* Reports deliveries and errors. The functions below may be called once this has returned true. */
 bool connection_run(struct connection *connection);
+/* Whether this cluster has the claim on a topic (claim.h), and no other cluster has one on the other topics. */
+bool connection_may_use(const struct connection *connection, enum topic topic);
+bool connection_meets_other_cluster(const struct connection *connection);
 /* False: the message was not queued, for example because the queue is full; try again later. */
 bool connection_send(struct connection *connection, const struct output *output);
 rd_kafka_message_t *connection_receive(struct connection *connection, enum topic topic);
@@ -184,6 +211,7 @@ struct input {
 	struct clusterd_request *request;
 	uint64_t instance; /* that it refers to, once the handler knows */
 	bool ordered;      /* it is known to wait for the earlier messages of its partition */
+	bool is_own;       /* Its call has an id of release 0.10, and is known to be from this cluster. */
 	enum { KEY_POSITION, KEY_UNCHECKED, KEY_CONTENT, KEY_ID } key_form; /* see commands.c */
 	bool repeated; /* it is a start that has found its instance, and only its outcome remains to be sent */
 	char *outcome; /* that message, until the producer takes it */

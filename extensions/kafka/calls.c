@@ -1,12 +1,19 @@
 /* Serves processes through Kafka. The bridge is an ordinary worker of the cluster: it publishes each call that it gets
  * on the Assignment topic, and answers it with the matching message of the SequenceRequest topic.
  *
+ * The id of a call is INSTANCE.REF.ATTEMPT.CLUSTER. A new or restored cluster has a new id, so it ignores the answers to
+ * the calls of another one. Release 0.10 left the cluster out. Such an id counts only for a call that this cluster had
+ * made before its upgrade.
+ *
  * An output is accepted from any attempt of a call, so work that was done during a takeover is kept. An error or a
  * heartbeat counts only for its own attempt, so that a duplicate cannot use up the retries. So does a malformed
  * result, which fails its attempt.
  *
  * The cluster limits the calls of a worker as a whole. With process_concurrency, each process therefore has its own. */
 #include "bridge.h"
+
+#include "catalog/event_queries.h"
+#include "records/version.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -94,9 +101,9 @@ static bool assignment_send(struct assignment *assignment)
 	snprintf(key, sizeof key, "%" PRIu64 ".%" PRIu64, assignment->key.instance, assignment->key.ref);
 	int size = asprintf(
 		&value,
-		"{\"call\":\"%s.%" PRIu64 "\",\"instance\":%" PRIu64 ",\"ref\":%" PRIu64 ",\"attempt\":%" PRIu64
+		"{\"call\":\"%s.%" PRIu64 ".%s\",\"instance\":%" PRIu64 ",\"ref\":%" PRIu64 ",\"attempt\":%" PRIu64
 		",\"process\":\"%s\",\"timeout_ms\":%" PRIu64 ",\"heartbeat_ms\":%" PRIu64 ",\"input\":%s}",
-		key, clusterd_call_attempt(call), assignment->key.instance, assignment->key.ref,
+		key, clusterd_call_attempt(call), bridge->cluster_id, assignment->key.instance, assignment->key.ref,
 		clusterd_call_attempt(call) & ATTEMPT_NUMBER_MASK, clusterd_call_process(call),
 		clusterd_call_timeout_ms(call), clusterd_call_heartbeat_ms(call), clusterd_call_arguments(call, NULL));
 	if (size < 0)
@@ -196,6 +203,31 @@ static void find_call(struct input *input, struct call_key key)
 	            clusterd_query_begin(input->bridge->client, sql, NULL, 0, REQUEST_TIMEOUT_MS, call_found, input));
 }
 
+static void old_call_found(void *context, struct clusterd_reply *reply, const struct clusterd_error *error)
+{
+	struct input *input = context;
+	struct slice rows;
+	if (!input_answered(input, error))
+		return;
+	rows.data = clusterd_reply_value(reply, &rows.size);
+	input->is_own = !slice_is(json_at(rows, 0), "null");
+	if (!input->is_own)
+		ignore(input);
+}
+
+/* Until the state machine is upgraded, a node of release 0.10 can have published any call. */
+static void find_old_call(struct input *input, struct call_key key)
+{
+	char sql[384];
+	snprintf(sql, sizeof sql,
+	         "SELECT 1 FROM pi_history WHERE instance = %" PRIu64 " AND ref = %" PRIu64
+	         " AND (seq <= (SELECT CAST(value AS INTEGER) FROM meta WHERE key = '" META_LAST_OLD_EVENT "')"
+	         " OR (SELECT CAST(value AS INTEGER) FROM meta WHERE key = 'machine_version') < %d) LIMIT 1",
+	         key.instance, key.ref, FEATURE_KAFKA_BRIDGE);
+	input_await(input, clusterd_query_begin(input->bridge->client, sql, NULL, 0, REQUEST_TIMEOUT_MS, old_call_found,
+	                                        input));
+}
+
 static void answer(struct input *input, struct clusterd_call *call, const struct slice *members)
 {
 	if (members[METADATA].size != 0)
@@ -211,20 +243,29 @@ static void answer(struct input *input, struct clusterd_call *call, const struct
 	bridge_wake(input->bridge);
 }
 
-/* Parses "INSTANCE.REF.ATTEMPT". */
-static bool parse_call(struct slice call, struct call_key *ret_key, uint64_t *ret_attempt)
+enum origin { ORIGIN_INVALID, ORIGIN_THIS_CLUSTER, ORIGIN_OTHER_CLUSTER, ORIGIN_UNNAMED };
+
+/* Parses the id of a call, and returns the cluster that it names. */
+static enum origin parse_call(const struct bridge *bridge, struct slice call, struct call_key *ret_key,
+                              uint64_t *ret_attempt)
 {
 	uint64_t *parts[] = {&ret_key->instance, &ret_key->ref, ret_attempt};
 	if (!value_is_string(call))
-		return false;
+		return ORIGIN_INVALID;
 	const char *at = call.data + 1;
+	const char *quote = call.data + call.size - 1;
 	for (size_t i = 0; i < 3; i++) {
 		size_t size = strcspn(at, ".\"");
-		if (!value_integer((struct slice){at, size}, parts[i]) || at[size] != (i < 2 ? '.' : '"'))
-			return false;
+		if (!value_integer((struct slice){at, size}, parts[i]) || (i < 2 && at[size] != '.'))
+			return ORIGIN_INVALID;
 		at += size + 1;
 	}
-	return true;
+	if (at > quote)
+		return ORIGIN_UNNAMED;
+	struct slice cluster = {at, (size_t)(quote - at)};
+	if (slice_is(cluster, bridge->cluster_id))
+		return ORIGIN_THIS_CLUSTER;
+	return cluster.size == strlen(bridge->cluster_id) ? ORIGIN_OTHER_CLUSTER : ORIGIN_INVALID;
 }
 
 /* Returns what is wrong with the message, or NULL. */
@@ -250,7 +291,7 @@ static void fail_rejected(const struct input *input, const struct slice *members
 	struct assignment *assignment;
 	struct call_key key = {0};
 	uint64_t attempt = 0;
-	if (!parse_call(members[CALL], &key, &attempt))
+	if (parse_call(input->bridge, members[CALL], &key, &attempt) != ORIGIN_THIS_CLUSTER)
 		return;
 	HASH_FIND(hh, input->bridge->calls->open, &key, sizeof key, assignment);
 	if (assignment == NULL || clusterd_call_attempt(assignment->call) != attempt)
@@ -291,8 +332,8 @@ void calls_handle(struct input *input)
 	struct call_key key = {0};
 	uint64_t attempt = 0;
 	message_members(input->object, names, "output", members); /* A worker may echo the assignment's members. */
-	const char *problem = parse_call(members[CALL], &key, &attempt) ? check(members)
-	                                                                : "\"call\" must be copied from an assignment";
+	enum origin origin = parse_call(input->bridge, members[CALL], &key, &attempt);
+	const char *problem = origin != ORIGIN_INVALID ? check(members) : "\"call\" must be copied from an assignment";
 	if (problem != NULL) {
 		input_reject(input, "%s", problem);
 		if (is_result(members))
@@ -302,8 +343,12 @@ void calls_handle(struct input *input)
 	HASH_FIND(hh, input->bridge->calls->open, &key, sizeof key, assignment);
 	bool failure = members[ERROR].size != 0;
 	bool heartbeat = is_heartbeat(members);
-	if ((failure || heartbeat) && (assignment == NULL || clusterd_call_attempt(assignment->call) != attempt)) {
+	bool is_present_attempt = origin == ORIGIN_THIS_CLUSTER && assignment != NULL &&
+	                          clusterd_call_attempt(assignment->call) == attempt;
+	if (origin == ORIGIN_OTHER_CLUSTER || ((failure || heartbeat) && !is_present_attempt)) {
 		ignore(input);
+	} else if (origin == ORIGIN_UNNAMED && !input->is_own) {
+		find_old_call(input, key);
 	} else if (assignment == NULL) {
 		find_call(input, key);
 	} else if (heartbeat) {

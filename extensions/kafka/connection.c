@@ -1,4 +1,4 @@
-/* The librdkafka clients: one producer, a consumer for each input topic, and one for identity.h. Creating a client,
+/* The librdkafka clients: one producer, a consumer for each input topic, one for identity.h and one for claim.h. Creating a client,
  * looking up partitions and destroying a client can all block, so a thread does these. The node's loop only adds to and takes from the
  * clients' queues. After connection_close the thread owns the connection, and frees it without anyone waiting.
  *
@@ -27,6 +27,21 @@ static void on_readable(void *context, bool readable, bool writable)
 	bridge_wake(connection->bridge);
 }
 
+static void prepare_claims(struct connection *connection)
+{
+	const struct bridge *bridge = connection->bridge;
+	struct client *claimer = &connection->clients[CLAIMER];
+	char group[TOPIC_NAME_SIZE];
+	snprintf(connection->claimant.cluster, CLUSTER_ID_SIZE, "%s", bridge->cluster_id);
+	snprintf(connection->claimant.take_over, CLUSTER_ID_SIZE, "%s", bridge->options.take_over);
+	for (size_t i = 0; i < INPUT_TOPICS; i++)
+		connection->claims[i].is_needed = bridge->options.consumes[i];
+	connection->claims[TOPIC_RESULTS].is_needed = bridge->options.results;
+	snprintf(group, sizeof group, "%s.owner", bridge->options.prefix);
+	claimer->configuration = rd_kafka_conf_dup(bridge->options.consumer);
+	rd_kafka_conf_set(claimer->configuration, "group.id", group, NULL, 0);
+}
+
 struct connection *connection_open(struct bridge *bridge, bool for_history)
 {
 	int descriptor = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
@@ -38,6 +53,7 @@ struct connection *connection_open(struct bridge *bridge, bool for_history)
 	connection->bridge = bridge;
 	connection->descriptor = descriptor;
 	sem_init(&connection->closed, 0, 0);
+	pthread_mutex_init(&connection->lock, NULL);
 	connection->for_history = for_history;
 	connection->stall_ms = (int64_t)bridge->options.stall_ms;
 	connection->commit_ms = bridge->options.commit_ms;
@@ -47,6 +63,7 @@ struct connection *connection_open(struct bridge *bridge, bool for_history)
 		memcpy(connection->outputs[i].topic, bridge->options.topics[i], TOPIC_NAME_SIZE);
 		connection->outputs[i].lookup_error = NO_NEWS;
 		connection->outputs[i].search_error = NO_NEWS;
+		connection->claims[i].error = NO_NEWS;
 		connection->outputs[i].answered_ms = bridge->now_ms;
 	}
 	if (!for_history) {
@@ -55,6 +72,7 @@ struct connection *connection_open(struct bridge *bridge, bool for_history)
 		connection->outputs[TOPIC_DEAD_LETTER].is_sought = consumes[TOPIC_COMMAND] ||
 		                                                   consumes[TOPIC_SEQUENCE_REQUEST];
 		connection->outputs[TOPIC_OUTCOME].is_sought = consumes[TOPIC_COMMAND] && bridge->options.outcomes;
+		prepare_claims(connection);
 	}
 	struct client *producer = &connection->clients[PRODUCER];
 	producer->configuration = rd_kafka_conf_dup(bridge->options.producer);
@@ -245,6 +263,55 @@ static void run_client(struct connection *connection, struct client *client)
 	}
 }
 
+/* A bridge that has lost a claim starts again, so that it drops the messages and calls that it holds. */
+static void watch_claims(struct connection *connection)
+{
+	struct bridge *bridge = connection->bridge;
+	bool is_refused = false;
+	connection->meets_other_cluster = false;
+	pthread_mutex_lock(&connection->lock);
+	for (enum topic topic = 0; topic < TOPICS; topic++) {
+		const struct claim *claim = &connection->claims[topic].claim;
+		int code = atomic_exchange(&connection->claims[topic].error, NO_NEWS);
+		if (code == 0)
+			problem_end(bridge, topic, STAGE_CLAIM);
+		else if (code != NO_NEWS)
+			problem_begin(bridge, topic, STAGE_CLAIM,
+			              "cannot claim the topic %s in the group %s.owner, retrying: %s",
+			              bridge->options.topics[topic], bridge->options.prefix, rd_kafka_err2str(code));
+		connection->holds[topic] = claim->state == CLAIM_HELD;
+		connection->meets_other_cluster |= claim->state >= CLAIM_WATCHED;
+		if (claim->state == CLAIM_REFUSED && !is_refused)
+			problem_begin_prefix(bridge, claim->owner);
+		is_refused |= claim->state == CLAIM_REFUSED;
+	}
+	pthread_mutex_unlock(&connection->lock);
+	if (!is_refused)
+		problem_end_prefix(bridge);
+	for (enum topic topic = 0; topic < TOPICS && !connection->was_used; topic++) {
+		connection->was_used = connection_may_use(connection, topic);
+		if (connection->was_used)
+			clusterd_extension_log(bridge->extension, CLUSTERD_LOG_INFO,
+			                       "this node runs the bridge for the topics %s.*", bridge->options.prefix);
+	}
+	if (connection->meets_other_cluster && connection->was_used) {
+		connection->broken = true;
+		clusterd_extension_log(bridge->extension, CLUSTERD_LOG_WARNING,
+		                       "another cluster has taken over the prefix %s; stopping the bridge",
+		                       bridge->options.prefix);
+	}
+}
+
+bool connection_may_use(const struct connection *connection, enum topic topic)
+{
+	return connection->holds[topic] && !connection->meets_other_cluster;
+}
+
+bool connection_meets_other_cluster(const struct connection *connection)
+{
+	return connection->meets_other_cluster;
+}
+
 bool connection_run(struct connection *connection)
 {
 	struct bridge *bridge = connection->bridge;
@@ -262,6 +329,8 @@ bool connection_run(struct connection *connection)
 	for (size_t i = 0; i < CLIENTS && state == OPEN; i++)
 		if (connection->clients[i].handle != NULL)
 			run_client(connection, &connection->clients[i]);
+	if (state == OPEN && !connection->for_history)
+		watch_claims(connection);
 	if (connection->unacknowledged == 0) {
 		connection->progress_ms = bridge->now_ms;
 	} else if (bridge->now_ms - connection->progress_ms >= connection->stall_ms) {

@@ -5,12 +5,14 @@
 #include "bridge.h"
 
 #include <limits.h>
+#include <pthread.h>
 #include <semaphore.h>
 #include <stdatomic.h>
 
 #define PRODUCER INPUT_TOPICS /* its index among the clients */
 #define CHECKER (INPUT_TOPICS + 1)
-#define CLIENTS (INPUT_TOPICS + 2)
+#define CLAIMER (INPUT_TOPICS + 2)
+#define CLIENTS (INPUT_TOPICS + 3)
 #define NO_NEWS INT_MIN
 
 enum state { OPENING, OPEN, FAILED };
@@ -42,6 +44,14 @@ struct unanswered {
 	atomic_int search_error; /* 0, an error or NO_NEWS */
 };
 
+/* The claim on one topic. The thread changes `claim` only under the connection's lock. */
+struct topic_claim {
+	bool is_needed;
+	struct claim claim;
+	int64_t failing_ms; /* The brokers have answered, but not for the claim, since this time, unless it is 0. */
+	atomic_int error;   /* 0, an error or NO_NEWS */
+};
+
 struct connection {
 	/* For the loop only */
 	struct bridge *bridge;
@@ -50,8 +60,14 @@ struct connection {
 	size_t unacknowledged;
 	int64_t queued_bytes;
 	int64_t progress_ms; /* when the producer last got an answer or had nothing to wait for */
+	bool holds[TOPICS];
+	bool meets_other_cluster;
+	bool was_used; /* The bridge has been allowed to use a topic. */
 
 	struct unanswered outputs[TOPICS];
+	struct claimant claimant;
+	struct topic_claim claims[TOPICS];
+	pthread_mutex_t lock;
 	int64_t commit_ms;
 	bool for_history;
 	int64_t stall_ms;

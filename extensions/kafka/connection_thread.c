@@ -1,11 +1,12 @@
-/* The part of a connection that may block: it creates and destroys the librdkafka clients, looks up topics, and commits
- * offsets. It passes what it finds to the loop in atomic members. */
+/* The part of a connection that may block: it creates and destroys the librdkafka clients, looks up and claims topics, and
+ * commits offsets. It passes what it finds to the loop in atomic members. */
 #include "connection.h"
 
 #include <pthread.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
+#include <sys/param.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -50,6 +51,49 @@ static void client_destroy(struct client *client)
 	rd_kafka_destroy_flags(client->handle, RD_KAFKA_DESTROY_F_NO_CONSUMER_CLOSE);
 }
 
+static bool may_use(const struct connection *connection, size_t topic)
+{
+	for (size_t i = 0; i < TOPICS; i++) {
+		if (connection->claims[i].claim.state >= CLAIM_WATCHED)
+			return false;
+	}
+	return connection->claims[topic].claim.state == CLAIM_HELD;
+}
+
+/* Returns whether a consumer has been allowed to start. The claims are passed to the loop together, so that it uses no
+ * topic before all have been read. */
+static bool renew_claims(struct connection *connection)
+{
+	struct claim claims[TOPICS];
+	rd_kafka_resp_err_t code = 0;
+	bool could_use[INPUT_TOPICS];
+	bool may_start = false;
+	for (size_t i = 0; i < TOPICS; i++) {
+		struct topic_claim *one = &connection->claims[i];
+		claims[i] = one->claim;
+		if (!one->is_needed || connection->closing)
+			continue;
+		if (code != RD_KAFKA_RESP_ERR__TIMED_OUT)
+			code = claim_renew(&claims[i], &connection->claimant, connection->clients[CLAIMER].handle,
+			                   connection->outputs[i].topic);
+		else
+			claims[i].watched_ms = 0;
+		one->error = code;
+		if (code == 0 || one->failing_ms == 0)
+			one->failing_ms = code != 0 ? partitions_now_ms() : 0;
+	}
+	for (size_t i = 0; i < INPUT_TOPICS; i++)
+		could_use[i] = may_use(connection, i);
+	pthread_mutex_lock(&connection->lock);
+	for (size_t i = 0; i < TOPICS; i++)
+		connection->claims[i].claim = claims[i];
+	pthread_mutex_unlock(&connection->lock);
+	for (size_t i = 0; i < INPUT_TOPICS; i++)
+		may_start |= !could_use[i] && may_use(connection, i);
+	eventfd_write(connection->descriptor, 1);
+	return may_start;
+}
+
 static rd_kafka_resp_err_t look_up(struct connection *connection, struct client *client)
 {
 	struct topic_facts facts;
@@ -57,9 +101,17 @@ static rd_kafka_resp_err_t look_up(struct connection *connection, struct client 
 	rd_kafka_resp_err_t code = partitions_look_up(client->handle, client->topic, &facts);
 	if (client->partitions == NULL || connection->closing)
 		return code;
+	size_t topic = (size_t)(client - connection->clients);
+	int64_t *failing_ms = &connection->claims[topic].failing_ms;
 	if (code != 0) {
 		partitions_excuse(client->partitions);
+		*failing_ms = 0;
 		return code;
+	}
+	if (!may_use(connection, topic)) {
+		if (*failing_ms != 0 && partitions_now_ms() - *failing_ms >= connection->stall_ms)
+			client->stalled = true;
+		return 0;
 	}
 	rd_kafka_resp_err_t committing = partitions_commit(client->partitions, true);
 	rd_kafka_resp_err_t assigning = partitions_assign(client->partitions, facts.count);
@@ -76,7 +128,7 @@ static rd_kafka_resp_err_t look_up(struct connection *connection, struct client 
 static void commit_and_explain(struct connection *connection)
 {
 	for (size_t i = 0; i < INPUT_TOPICS && !connection->closing; i++)
-		if (connection->clients[i].partitions != NULL)
+		if (connection->clients[i].partitions != NULL && may_use(connection, i))
 			partitions_commit(connection->clients[i].partitions, false);
 	for (struct unanswered *output = connection->outputs; output < connection->outputs + TOPICS; output++) {
 		struct topic_facts facts = {0};
@@ -135,6 +187,7 @@ void connection_free(struct connection *connection)
 	for (size_t i = 0; i < CLIENTS; i++)
 		client_destroy(&connection->clients[i]);
 	sem_destroy(&connection->closed);
+	pthread_mutex_destroy(&connection->lock);
 	close(connection->descriptor);
 	free(connection);
 }
@@ -166,17 +219,23 @@ static void *run_thread(void *context)
 	connection->state = created ? OPEN : FAILED;
 	eventfd_write(connection->descriptor, 1);
 	int64_t lookup_ms = 0;
+	int64_t commit_ms = 0;
+	int64_t claim_ms = created && !connection->for_history ? 0 : INT64_MAX;
 	do {
+		if (partitions_now_ms() >= claim_ms) {
+			lookup_ms = renew_claims(connection) ? 0 : lookup_ms;
+			claim_ms = partitions_now_ms() + CLAIM_RENEWAL_MS;
+		}
 		if (partitions_now_ms() >= lookup_ms) {
 			int64_t pause_ms = look_up_topics(connection);
 			lookup_ms = partitions_now_ms() + pause_ms;
 		}
-		if (created)
-			commit_and_explain(connection);
-		int64_t interval_ms = lookup_ms - partitions_now_ms();
-		interval_ms = interval_ms > connection->commit_ms ? connection->commit_ms
-		              : interval_ms > 0                   ? interval_ms
-		                                                  : 0;
+		if (partitions_now_ms() >= commit_ms) {
+			if (created)
+				commit_and_explain(connection);
+			commit_ms = partitions_now_ms() + connection->commit_ms;
+		}
+		int64_t interval_ms = MAX(MIN(MIN(lookup_ms, commit_ms), claim_ms) - partitions_now_ms(), 0);
 		clock_gettime(CLOCK_MONOTONIC, &until);
 		int64_t nanoseconds = until.tv_nsec + interval_ms * 1000000;
 		until = (struct timespec){until.tv_sec + nanoseconds / 1000000000, nanoseconds % 1000000000};

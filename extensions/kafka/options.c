@@ -6,6 +6,7 @@
 #include <string.h>
 
 #define PREFIX_MAX 100
+#define CLUSTER_ID_DIGITS 32
 #define COUNT(array) (sizeof(array) / sizeof *(array))
 
 static int read_number(const struct clusterd_extension *extension, const char *key, uint64_t low, uint64_t high,
@@ -72,8 +73,8 @@ static int name_topics(struct options *options, const char *prefix, struct clust
 static int check_keys(const struct clusterd_extension *extension, struct clusterd_error *error)
 {
 	static const char *const known[] = {
-		"brokers",  "prefix",     "processes",           "results", "commands", "concurrency", "takeover_ms",
-		"stall_ms", "properties", "process_concurrency", "outcomes"};
+		"brokers",  "prefix",     "processes",           "results",  "commands", "concurrency", "takeover_ms",
+		"stall_ms", "properties", "process_concurrency", "outcomes", "take_over"};
 	const char *key;
 	for (size_t i = 0; (key = clusterd_extension_option_key(extension, i)) != NULL; i++) {
 		size_t k = 0;
@@ -84,6 +85,59 @@ static int check_keys(const struct clusterd_extension *extension, struct cluster
 			                          "unknown option %s; see docs/guides/kafka.md", key);
 	}
 	return 0;
+}
+
+static int by_text(const void *left, const void *right)
+{
+	return strcmp(*(char *const *)left, *(char *const *)right);
+}
+
+/* The order of a list and its repeated items make no difference to the bridge. */
+static void write_list(FILE *out, const char *name, const char *list)
+{
+	char *copy = allocated(strdup(list != NULL ? list : ""));
+	char **items = allocated(calloc(strlen(copy) / 2 + 1, sizeof *items));
+	char *rest = NULL;
+	size_t count = 0;
+	for (char *item = strtok_r(copy, ", \n", &rest); item != NULL; item = strtok_r(NULL, ", \n", &rest))
+		items[count++] = item;
+	qsort((void *)items, count, sizeof *items, by_text);
+	fprintf(out, "%s=", name);
+	for (size_t i = 0; i < count; i++) {
+		if (i == 0 || strcmp(items[i], items[i - 1]) != 0)
+			fprintf(out, "%s%s", i != 0 ? "," : "", items[i]);
+	}
+	fputc('\n', out);
+	free((void *)items);
+	free(copy);
+}
+
+static void write_property(FILE *out, const rd_kafka_conf_t *configuration, const char *name)
+{
+	char value[256] = "";
+	size_t size = sizeof value - 1;
+	rd_kafka_conf_get(configuration, name, value, &size);
+	fprintf(out, "%s=%s\n", name, value);
+}
+
+/* A default is the same as its value. The path of the properties file and the login in it may differ between nodes. */
+static void summarize(struct options *options, const struct clusterd_extension *extension)
+{
+	static const char *const switches[] = {"false", "true"};
+	size_t size;
+	FILE *out = allocated(open_memstream(&options->summary, &size));
+	write_list(out, "brokers", clusterd_extension_option(extension, "brokers"));
+	write_list(out, "processes", clusterd_extension_option(extension, "processes"));
+	fprintf(out, "results=%s\ncommands=%s\noutcomes=%s\n", switches[options->results],
+	        switches[options->consumes[TOPIC_COMMAND]], switches[options->outcomes]);
+	fprintf(out, "concurrency=%" PRIu64 "\nprocess_concurrency=%" PRIu64 "\n", options->concurrency,
+	        options->process_concurrency);
+	fprintf(out, "takeover_ms=%" PRIu64 "\nstall_ms=%" PRIu64 "\n", options->takeover_ms, options->stall_ms);
+	write_property(out, options->consumer, "group.id");
+	write_property(out, options->consumer, "isolation.level");
+	write_property(out, options->producer, "message.max.bytes");
+	if (ferror(out) != 0 || fclose(out) != 0)
+		abort();
 }
 
 int options_read(struct options *options, const struct clusterd_extension *extension, struct clusterd_error *error)
@@ -118,7 +172,17 @@ int options_read(struct options *options, const struct clusterd_extension *exten
 		return clusterd_error_set(
 			error, CLUSTERD_ERR_INVALID,
 			"the option brokers takes only HOST:PORT; put credentials in the properties file");
-	return properties_read(options, extension, error);
+	const char *take_over = clusterd_extension_option(extension, "take_over");
+	options->take_over = take_over != NULL ? take_over : "";
+	if (take_over != NULL &&
+	    (strlen(take_over) != CLUSTER_ID_DIGITS || strspn(take_over, "0123456789abcdef") != CLUSTER_ID_DIGITS))
+		return clusterd_error_set(error, CLUSTERD_ERR_INVALID,
+		                          "the option take_over must be the id of the cluster that uses the prefix; "
+		                          "`clusterctl problems` shows it");
+	int code = properties_read(options, extension, error);
+	if (code == 0)
+		summarize(options, extension);
+	return code;
 }
 
 void options_finish(struct options *options)
@@ -131,5 +195,6 @@ void options_finish(struct options *options)
 		free(options->secrets[i]);
 	free((void *)options->secrets);
 	free(options->offers);
+	free(options->summary);
 	free(options->process_names);
 }

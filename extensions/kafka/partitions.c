@@ -216,18 +216,16 @@ static void add_commit(rd_kafka_topic_partition_list_t *list, const struct parti
 	                                        message.hash);
 }
 
-static rd_kafka_resp_err_t send_commit(struct partitions *partitions, const rd_kafka_topic_partition_list_t *list)
+rd_kafka_resp_err_t partitions_send_offsets(rd_kafka_t *consumer, const rd_kafka_topic_partition_list_t *list)
 {
-	rd_kafka_queue_t *queue = rd_kafka_queue_new(partitions->consumer);
-	rd_kafka_resp_err_t code = rd_kafka_commit_queue(partitions->consumer, list, queue, NULL, NULL);
+	rd_kafka_queue_t *queue = rd_kafka_queue_new(consumer);
+	rd_kafka_resp_err_t code = rd_kafka_commit_queue(consumer, list, queue, NULL, NULL);
 	rd_kafka_event_t *event = code == 0 ? rd_kafka_queue_poll(queue, CALL_TIMEOUT_MS) : NULL;
 	if (code == 0)
 		code = event != NULL ? rd_kafka_event_error(event) : RD_KAFKA_RESP_ERR__TIMED_OUT;
 	const rd_kafka_topic_partition_list_t *answers = code == 0 ? rd_kafka_event_topic_partition_list(event) : NULL;
 	for (int i = 0; answers != NULL && i < answers->cnt && code == 0; i++)
 		code = answers->elems[i].err;
-	for (int i = 0; i < list->cnt && code == 0; i++)
-		partitions->items[list->elems[i].partition].committed = list->elems[i].offset;
 	rd_kafka_event_destroy(event);
 	rd_kafka_queue_destroy(queue);
 	return code;
@@ -249,7 +247,9 @@ static rd_kafka_resp_err_t commit_checked(struct partitions *partitions, const r
 			add_commit(list, partitions, i, next->elems[i].offset, *checked);
 		}
 	}
-	rd_kafka_resp_err_t code = list->cnt != 0 ? send_commit(partitions, list) : 0;
+	rd_kafka_resp_err_t code = list->cnt != 0 ? partitions_send_offsets(partitions->consumer, list) : 0;
+	for (int i = 0; i < list->cnt && code == 0; i++)
+		partitions->items[list->elems[i].partition].committed = list->elems[i].offset;
 	if (code == 0 && replaced)
 		partitions->replaced = true;
 	rd_kafka_topic_partition_list_destroy(list);

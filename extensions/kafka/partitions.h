@@ -30,6 +30,8 @@ void partitions_destroy(struct partitions *partitions); /* accepts NULL */
 
 int64_t partitions_now_ms(void); /* monotonic, and never 0 */
 rd_kafka_resp_err_t partitions_look_up(rd_kafka_t *client, const char *topic, struct topic_facts *ret_facts);
+/* Commits offsets for the consumer's group, and returns the first error of any partition. */
+rd_kafka_resp_err_t partitions_send_offsets(rd_kafka_t *consumer, const rd_kafka_topic_partition_list_t *list);
 /* Starts reading those of the topic's `count` partitions that are new, at their committed offsets. */
 rd_kafka_resp_err_t partitions_assign(struct partitions *partitions, int count);
 /* Commits the offsets that have changed, or all of them: a broker deletes the offsets of a group without members that

@@ -16,10 +16,14 @@
 #define STUCK_REMEDY "Correct the brokers, the topic or the bridge's properties. The bridge then continues by itself."
 #define LOSS_REMEDY "Send those messages again, and keep the topic's retention above the longest outage of the bridge."
 #define SLOTS_REMEDY "Check the consumers of that process, and load the bridge with the option process_concurrency."
+#define PREFIX_REMEDY                                                                                              \
+	"Load the bridge with another prefix. To take this one over, unload the bridge on each node, and load it " \
+	"with take_over=%s."
+#define OPTIONS_REMEDY "Load the bridge with the same options on each node. See: clusterctl extension list --node %s"
 
 struct report {
 	struct bridge *bridge;
-	char key[TOPIC_NAME_SIZE + 64];
+	char key[TOPIC_NAME_SIZE + 128];
 	char value[(STAGES + 2) * CAUSE_SIZE];
 	bool is_stored;
 	int64_t due_ms; /* when to write it; 0: not at all */
@@ -30,8 +34,8 @@ struct problems {
 	char causes[TOPICS][STAGES][CAUSE_SIZE];
 	char client_error[CAUSE_SIZE];
 	uint64_t lost[INPUT_TOPICS];
-	struct report stuck[TOPICS], losses[INPUT_TOPICS], slots;
-	bool lacks_slots;
+	struct report stuck[TOPICS], losses[INPUT_TOPICS], slots, prefix, options;
+	bool lacks_slots, lacks_prefix, has_other_options;
 };
 
 struct problems *problems_create(struct bridge *bridge)
@@ -47,6 +51,9 @@ struct problems *problems_create(struct bridge *bridge)
 	problems->slots = (struct report){.bridge = bridge, .is_stored = true};
 	snprintf(problems->slots.key, sizeof problems->slots.key, "clusterd/problems/kafka/%s/slots",
 	         bridge->options.topics[TOPIC_ASSIGNMENT]);
+	problems->prefix = problems->options = (struct report){.bridge = bridge, .is_stored = true};
+	snprintf(problems->prefix.key, sizeof problems->prefix.key, "clusterd/problems/kafka/%s/prefix",
+	         bridge->options.prefix);
 	return problems;
 }
 
@@ -55,6 +62,8 @@ void problems_destroy(struct problems *problems)
 	if (problems == NULL)
 		return;
 	clusterd_request_cancel(problems->slots.request);
+	clusterd_request_cancel(problems->prefix.request);
+	clusterd_request_cancel(problems->options.request);
 	for (size_t i = 0; i < TOPICS + INPUT_TOPICS; i++)
 		clusterd_request_cancel((i < TOPICS ? &problems->stuck[i] : &problems->losses[i - TOPICS])->request);
 	free(problems);
@@ -115,6 +124,42 @@ void problem_begin_slots(struct bridge *bridge, const char *holder, size_t held,
 void problem_end_slots(struct bridge *bridge)
 {
 	bridge->problems->lacks_slots = false;
+}
+
+void problem_begin_prefix(struct bridge *bridge, const char *owner)
+{
+	struct report *report = &bridge->problems->prefix;
+	snprintf(report->value, sizeof report->value,
+	         "the bridge does not run, because another cluster, %s, uses the prefix %s\n" PREFIX_REMEDY, owner,
+	         bridge->options.prefix, owner);
+	if (!bridge->problems->lacks_prefix) {
+		const char *remedy = strchr(report->value, '\n');
+		clusterd_extension_log(bridge->extension, CLUSTERD_LOG_ERROR, "%.*s. %s", (int)(remedy - report->value),
+		                       report->value, remedy + 1);
+	}
+	bridge->problems->lacks_prefix = true;
+}
+
+void problem_end_prefix(struct bridge *bridge)
+{
+	bridge->problems->lacks_prefix = false;
+}
+
+void problem_begin_options(struct bridge *bridge, struct slice own, struct slice other)
+{
+	struct report *report = &bridge->problems->options;
+	struct clusterd_node self;
+	clusterd_extension_self(bridge->extension, &self);
+	bridge->problems->has_other_options = true;
+	snprintf(report->value, sizeof report->value,
+	         "%s would take the bridge over with %.*s, but it runs with %.*s\n" OPTIONS_REMEDY, self.name,
+	         (int)(own.size < CAUSE_SIZE ? own.size : CAUSE_SIZE), own.data,
+	         (int)(other.size < CAUSE_SIZE ? other.size : CAUSE_SIZE), other.data, self.name);
+}
+
+void problem_end_options(struct bridge *bridge)
+{
+	bridge->problems->has_other_options = false;
 }
 
 static void written(void *context, struct clusterd_reply *reply, const struct clusterd_error *error)
@@ -178,12 +223,27 @@ static void review_topic(struct bridge *bridge, enum topic topic)
 	update_key(report, size != 0);
 }
 
+/* Each node has its own key for this problem. */
+static void review_options(struct bridge *bridge)
+{
+	struct report *report = &bridge->problems->options;
+	struct clusterd_node self;
+	clusterd_extension_self(bridge->extension, &self);
+	snprintf(report->key, sizeof report->key, "clusterd/problems/kafka/%s/options/%s", bridge->options.prefix,
+	         self.name);
+	update_key(report, bridge->problems->has_other_options);
+}
+
 void problems_run(struct bridge *bridge, bool holds_election)
 {
 	for (enum topic topic = 0; topic < TOPICS && holds_election; topic++)
 		review_topic(bridge, topic);
-	if (holds_election)
+	if (holds_election) {
+		problem_end_options(bridge);
 		update_key(&bridge->problems->slots, bridge->problems->lacks_slots);
+		update_key(&bridge->problems->prefix, bridge->problems->lacks_prefix);
+	}
+	review_options(bridge);
 	for (size_t i = 0; i < INPUT_TOPICS; i++)
 		store_if_due(&bridge->problems->losses[i], LOSS_TTL_MS, 0);
 }

@@ -1,11 +1,14 @@
 /* Copies the workflow history to the Results topic, one page at a time: read the page, produce its events, wait until
  * the broker has all of them, and store the last seq in a replicated key. While the broker is unavailable, the backlog
  * therefore stays in the catalog and not in memory. Events are numbered without gaps, so a jump in seq shows that
- * events were deleted before they could be published, or that the cluster was restored from a backup.
+ * retention deleted events before they could be published, or that the cluster was restored from a backup. The stored
+ * position also tells the cluster which events of a deleted instance to keep (catalog/tables/unpublished.h).
  *
  * An event is produced only when the broker has the previous one with its key. Otherwise librdkafka could send it after
  * that one was refused, and consumers would take the repeated earlier event for a duplicate. */
 #include "bridge.h"
+
+#include "catalog/event_queries.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -80,7 +83,8 @@ static void position_loaded(void *context, struct clusterd_reply *reply, const s
 	if (!answered(results, "read the position", error))
 		return;
 	results->bridge->metrics[METRIC_POSITION] = (int64_t)results->position;
-	results->step = READING;
+	/* The cluster keeps events only for a position that is stored. */
+	results->step = results->position != 0 ? READING : SAVING;
 }
 
 static void position_saved(void *context, struct clusterd_reply *reply, const struct clusterd_error *error)
@@ -310,10 +314,27 @@ static bool run_connection(struct results *results)
 	return false;
 }
 
+/* The leader may lack the table unpublished_event until every server is upgraded. */
+static struct clusterd_request *read_page(struct results *results)
+{
+	struct bridge *bridge = results->bridge;
+	char after[24];
+	char limit[24];
+	const char *parameters[] = {after, limit};
+	if (!bridge->is_upgraded)
+		return clusterd_history_read_keyed_begin(bridge->client, results->position, PAGE_EVENTS,
+		                                         REQUEST_TIMEOUT_MS, page_read, results);
+	snprintf(after, sizeof after, "%" PRIu64, results->position);
+	snprintf(limit, sizeof limit, "%d", PAGE_EVENTS);
+	return clusterd_query_begin(bridge->client, EVENTS_TO_PUBLISH, parameters, 2, REQUEST_TIMEOUT_MS, page_read,
+	                            results);
+}
+
 void results_run(struct results *results)
 {
 	struct bridge *bridge = results->bridge;
-	if (run_connection(results) && results->step == PUBLISHING)
+	if (run_connection(results) && results->step == PUBLISHING &&
+	    connection_may_use(bridge->connection, TOPIC_RESULTS))
 		publish(results);
 	if (results->request != NULL || bridge->now_ms < results->due_ms)
 		return;
@@ -322,8 +343,7 @@ void results_run(struct results *results)
 		results->request = clusterd_key_get_begin(bridge->client, results->key, REQUEST_TIMEOUT_MS,
 		                                          position_loaded, results);
 	else if (results->step == READING)
-		results->request = clusterd_history_read_keyed_begin(bridge->client, results->position, PAGE_EVENTS,
-		                                                     REQUEST_TIMEOUT_MS, page_read, results);
+		results->request = read_page(results);
 	else if (results->step == SAVING)
 		results->request = save_position(results);
 }

@@ -374,6 +374,7 @@ static int read_options(struct store *store, struct replica_config *config, stru
 			return clusterd_error_set(error, CLUSTERD_ERR_INVALID,
 			                          "%s must be a duration from 1ms to %dd, such as 30s, not \"%s\"", key,
 			                          options[at].limit_days, text);
+		clusterd_extension_show_option(store->extension, key);
 	}
 	if (config->max_retention_ms != 0 && config->max_retention_ms < config->retention_ms)
 		return clusterd_error_set(error, CLUSTERD_ERR_INVALID, "max_retention must not be less than retention");

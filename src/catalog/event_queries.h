@@ -25,7 +25,7 @@
 #define MID_IS_EARLIER \
 	"(SELECT (SELECT min(seq) FROM pi_history WHERE instance = i.id) FROM pi_instance AS i" \
 	" WHERE id >= " MID_ID " AND state <> 'expired' ORDER BY id LIMIT 1) <= CAST(?1 AS INTEGER)"
-#define EVENTS_OF_ALL_WITH(columns) \
+#define EVENTS_OF_PAGE(columns) \
 	"WITH RECURSIVE search(low, high) AS (SELECT 0, coalesce(max(id), 0) + 1 FROM pi_instance UNION ALL" \
 	"  SELECT iif(" MID_IS_EARLIER ", " MID_ID " + 1, low), iif(" MID_IS_EARLIER ", high, " MID_ID ")" \
 	"  FROM search WHERE low < high)," \
@@ -41,7 +41,8 @@
 	"   AND id <= coalesce((SELECT last FROM bounds), id))," \
 	" page(id, position) AS MATERIALIZED (SELECT id, seq FROM candidate CROSS JOIN pi_history" \
 	"  WHERE instance = id AND seq > CAST(?1 AS INTEGER) ORDER BY seq LIMIT ?2)" \
-	" SELECT " columns " FROM page CROSS JOIN pi_event WHERE instance = id AND seq = position ORDER BY seq"
+	" SELECT " columns " FROM page CROSS JOIN pi_event WHERE instance = id AND seq = position"
+#define EVENTS_OF_ALL_WITH(columns) EVENTS_OF_PAGE(columns) " ORDER BY seq"
 #define EVENTS_OF_ALL EVENTS_OF_ALL_WITH(EVENT_COLUMNS)
 
 /* The key with which an event's instance started. Releases before 0.7 did not record that, so its present key is used. */
@@ -49,6 +50,17 @@
 	"coalesce((SELECT iif(s.kind = 'start', json_extract(s.detail, '$.key'), NULL) FROM pi_history AS s" \
 	"  WHERE s.instance = pi_event.instance ORDER BY s.seq LIMIT 1)," \
 	" (SELECT key FROM pi_instance AS i WHERE i.id = pi_event.instance)) AS instance_key"
+
+/* The first ?2 events after ?1 with their keys, including those of deleted instances (tables/unpublished.h). While an
+ * instance is being deleted, an event can be in both tables. */
+#define EVENTS_TO_PUBLISH \
+	EVENTS_OF_PAGE(EVENT_COLUMNS ", " EVENT_INSTANCE_KEY) " AND position NOT IN (SELECT seq FROM unpublished_event)" \
+	" UNION ALL SELECT " EVENT_COLUMNS ", instance_key FROM unpublished_event WHERE seq > CAST(?1 AS INTEGER)" \
+	" ORDER BY seq LIMIT ?2"
+
+/* This item of `meta` is the seq of the last event before the state machine had version 12. The Kafka bridge of an older
+ * release can have published only the calls up to that event. */
+#define META_LAST_OLD_EVENT "last_old_event"
 /* clang-format on */
 
 #endif

@@ -18,6 +18,7 @@
 #include "catalog/tables/operating_statements.h"
 #include "catalog/tables/problems.h"
 #include "catalog/tables/retention.h"
+#include "catalog/tables/unpublished.h"
 #include "catalog/tables/stored_files.h"
 #include "base/error.h"
 #include "base/time.h"
@@ -70,6 +71,7 @@ enum statement_id {
 	STORED_FILE_STATEMENTS(CODE_STATEMENT_ID)
 	PROBLEM_STATEMENTS(CODE_STATEMENT_ID)
 	RETENTION_STATEMENTS(CODE_STATEMENT_ID)
+	UNPUBLISHED_STATEMENTS(CODE_STATEMENT_ID)
 	STATEMENT_RANGE_COUNT,
 	STATEMENT_RANGE_CALLS,
 	STATEMENT_RANGE_HISTORY,

@@ -96,6 +96,7 @@
 	HASHED("unhandled_signal", "process", "Workflows that have completed without handling a signal") \
 	HASHED("personal_settings", "name, version", "Settings of personal jobs") \
 	HASHED("personal_input", "name", "Scripts, arguments and variables of personal jobs, encrypted") \
+	HASHED("unpublished_event", "seq", "Events of deleted instances that the Kafka bridge has yet to publish") \
 	OTHER("applied_revision", "Outcomes of the revisions of applied projects") \
 	OTHER("attempt_usage", "CPU and memory used by attempts", "attempt") \
 	OTHER("call_entry", "Internal: the index of open steps") \

@@ -97,6 +97,19 @@ static void write_clock(struct extensions *runtime, struct json_writer *json)
 	json_end_object(json);
 }
 
+/* A repeated key is written once, with the value that the extension gets. */
+static void write_options(const struct clusterd_extension *extension, struct json_writer *json)
+{
+	const char *key;
+	json_begin_object(json, "options");
+	for (size_t i = 0; (key = clusterd_extension_option_key(extension, i)) != NULL; i++) {
+		const char *value = clusterd_extension_option(extension, key);
+		if (value == key + strlen(key) + 1)
+			json_write_string(json, key, extension->shows_option[i] ? value : "(hidden)");
+	}
+	json_end_object(json);
+}
+
 static void write_extensions(struct extensions *runtime, struct json_writer *json)
 {
 	static const char *const states[] = {"running", "stopping", "failed"};
@@ -109,6 +122,7 @@ static void write_extensions(struct extensions *runtime, struct json_writer *jso
 		json_write_string(json, "state", states[extension->state]);
 		json_write_bool(json, "saved", extension->saved);
 		json_write_string(json, "error", extension->state == EXTENSION_FAILED ? extension->failure.text : NULL);
+		write_options(extension, json);
 		json_end_object(json);
 	}
 	json_end_array(json);

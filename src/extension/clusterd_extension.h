@@ -51,6 +51,9 @@ int clusterd_error_set(struct clusterd_error *error, int code, const char *forma
 const char *clusterd_extension_option(const struct clusterd_extension *extension, const char *key);
 /* The key of the option at `index`, or NULL after the last one. */
 const char *clusterd_extension_option_key(const struct clusterd_extension *extension, size_t index);
+/* Lets `clusterctl extension list` show the value of an option, which every token with the role `read` can then see.
+ * The list has only the keys of the other options, because their values may be secrets. */
+void clusterd_extension_show_option(struct clusterd_extension *extension, const char *key);
 /* An existing directory for the extension's files. It survives restarts and unloading. */
 const char *clusterd_extension_directory(const struct clusterd_extension *extension);
 

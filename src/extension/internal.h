@@ -22,6 +22,7 @@
 
 #define EXTENSION_NAME_MAX 40
 #define EXTENSION_METRICS_MAX 64
+#define EXTENSION_OPTIONS_MAX 256
 #define METRIC_NAME_MAX 63
 #define BUILTIN_NAME "clusterd" /* of the node's own service, and of the extension that stands for the node */
 
@@ -47,6 +48,8 @@ struct clusterd_extension {
 	void *user_state;
 	char *directory;
 	struct buffer options; /* key, NUL, value, NUL, … */
+	/* This says for each option whether its value is public. */
+	bool shows_option[EXTENSION_OPTIONS_MAX];
 	uint32_t open_calls;
 	char *crash_record; /* This is the path of the crash record, or NULL for the node's own service. */
 	int early_crashes;  /* The extension had this many consecutive early crashes before this start. */

@@ -22,7 +22,6 @@
 #include <unistd.h>
 
 #define OPTIONS_SIZE_MAX 65536
-#define OPTIONS_MAX 256
 #define LOADED ".loaded"
 #define STARTING ".starting"
 #define CRASHED ".crashed"
@@ -131,9 +130,9 @@ static int parse_options(struct slice options, struct buffer *out, struct cluste
 	struct slice key;
 	size_t size = options.size;
 	for (size_t count = 1; take_word(&options, '\0', &word); count++) {
-		if (count > OPTIONS_MAX || size > OPTIONS_SIZE_MAX)
+		if (count > EXTENSION_OPTIONS_MAX || size > OPTIONS_SIZE_MAX)
 			return clusterd_error_set(error, CLUSTERD_ERR_LIMIT,
-			                          "options are limited to %d, and to %d bytes", OPTIONS_MAX,
+			                          "options are limited to %d, and to %d bytes", EXTENSION_OPTIONS_MAX,
 			                          OPTIONS_SIZE_MAX);
 		struct slice value = word;
 		if (!take_word(&value, '=', &key) || key.size == 0 || key.size == word.size)

@@ -71,6 +71,13 @@ const char *clusterd_extension_option(const struct clusterd_extension *extension
 	return value;
 }
 
+void clusterd_extension_show_option(struct clusterd_extension *extension, const char *key)
+{
+	const char *known;
+	for (size_t i = 0; (known = clusterd_extension_option_key(extension, i)) != NULL; i++)
+		extension->shows_option[i] |= strcmp(known, key) == 0;
+}
+
 const char *clusterd_extension_directory(const struct clusterd_extension *extension)
 {
 	return extension->directory;

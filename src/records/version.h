@@ -199,6 +199,7 @@ enum {
 	FEATURE_TLS_ONLY = 12,        /* No hint names the settings require_tls and allow_plaintext_peers. */
 	FEATURE_JOB_PROGRAMS = 12,    /* Every server has the view job_program. */
 	FEATURE_ELECTION_GROUPS = 12, /* A free election of a group goes to the node that leads the fewest. */
+	FEATURE_KAFKA_BRIDGE = 12,    /* Deletions fill unpublished_event, and `meta` has last_old_event. */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

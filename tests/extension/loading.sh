@@ -32,8 +32,9 @@ refused "its service is gone" 1 "service probe is not available on a" probe a ec
 refused "unloading what is not loaded" 1 "is not loaded" of a extension unload probe
 same "none of them is listed" "$(list)" "[]"
 
-of a extension load probe "greeting=grüß = dich" || fail "load"
-same "the list" "$(list)" '[{"name":"probe","version":"1.2","state":"running","saved":true,"error":null}]'
+of a extension load probe "greeting=grüß = dich" login=hunter2 || fail "load"
+same "the list has only the values that the extension shows" "$(list)" \
+	'[{"name":"probe","version":"1.2","state":"running","saved":true,"error":null,"options":{"greeting":"grüß = dich","login":"(hidden)"}}]'
 refused "loading twice" 1 "already loaded" of a extension load probe
 same "identity, directory and options" "$(probe a self)" "a dc1 $work/a/extensions/probe leader=1 greeting=grüß = dich"
 same "a timer and a descriptor" "$(probe a pipe)" "1 0 1"

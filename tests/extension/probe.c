@@ -385,6 +385,7 @@ static int start(struct clusterd_extension *extension, void **ret_state, struct 
 	const char *mode = clusterd_extension_option(extension, "start");
 	(void)ret_state;
 	probe = extension;
+	clusterd_extension_show_option(extension, "greeting");
 	held_calls = 0;
 	member_watch = NULL;
 	clusterd_rpc_add_service(extension, "probe", serve, NULL);

@@ -48,7 +48,7 @@ def assert_all_works(bridge):
 
 @pytest.mark.parametrize("missing, subject, cause", [
     ("Command", "Command", "Topic authorization failed"), ("bridge", "Command", "Group authorization failed"),
-    ("Results", "Results", "Topic authorization failed"),
+    ("Results", "Results", "Topic authorization failed"), ("owner", "Command", "Group authorization failed"),
 ])
 def test_each_acl_is_needed_and_no_other(bridge, missing, subject, cause):
     bridge.create_topics()

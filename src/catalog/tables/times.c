@@ -59,6 +59,7 @@ static const char *const updates[] = {
 	"UPDATE request SET" EVENT(created_ms) "," EVENT(finished_ms) " WHERE " OF_RECENT,
 	"UPDATE pi_instance SET" EVENT(started_ms) "," EVENT(finished_ms)
 	" WHERE " RECENT " AND (started_ms > ?1 OR finished_ms > ?1)",
+	"UPDATE unpublished_event SET" EVENT(time_ms) "," EVENT(finished_ms) " WHERE finished_ms > ?1",
 	"UPDATE early_expiry SET" EVENT(time_ms) " WHERE time_ms > ?1",
 	"UPDATE unhandled_signal SET" EVENT(time_ms) " WHERE time_ms > ?1",
 	"UPDATE OR REPLACE rate_window SET" EVENT(time_ms) " WHERE time_ms > ?1",

@@ -1,5 +1,6 @@
 #include "coordinator/state/instances/control.h"
 
+#include "catalog/event_queries.h"
 #include "catalog/tables/retention.h"
 #include "coordinator/state/cluster/internal.h"
 #include "coordinator/state/cluster/problems.h"
@@ -553,6 +554,7 @@ int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const 
 	                        (machine->version < FEATURE_PEOPLE && command->machine_version >= FEATURE_PEOPLE);
 	bool gains_unreadable = machine->version < FEATURE_UNREADABLE_FIELDS &&
 	                        command->machine_version >= FEATURE_UNREADABLE_FIELDS;
+	bool gains_bridge = machine->version < FEATURE_KAFKA_BRIDGE && command->machine_version >= FEATURE_KAFKA_BRIDGE;
 	if (machine->version < FEATURE_NORMAL_TEXT && command->machine_version >= FEATURE_NORMAL_TEXT)
 		machine->last_old_job = machine->next_job - 1;
 	if (machine->version < FEATURE_CONTAINERS && command->machine_version >= FEATURE_CONTAINERS)
@@ -574,6 +576,8 @@ int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const 
 		noted = references_store_all(machine->catalog, machine->registry, machine->version);
 	if (noted == 0 && gains_unreadable && machine->next_unit > 1)
 		noted = catalog_meta_set_number(machine->catalog, META_LAST_LENIENT_UNIT, machine->next_unit - 1);
+	if (noted == 0 && gains_bridge && machine->history_seq > 0)
+		noted = catalog_meta_set_number(machine->catalog, META_LAST_OLD_EVENT, machine->history_seq);
 	if (noted != 0)
 		return error_set(error, noted, "the catalog cannot be written: %s", catalog_error(machine->catalog));
 	if (command_kind(command) == COMMAND_OPEN_SESSION) {

@@ -4,6 +4,7 @@
 #include "catalog/tables/replay.h"
 #include "catalog/tables/retention.h"
 #include "catalog/tables/step_results.h"
+#include "catalog/tables/unpublished.h"
 #include "coordinator/state/cluster/access.h"
 #include "coordinator/state/instances/internal.h"
 #include "coordinator/state/jobs/internal.h"
@@ -153,17 +154,25 @@ static int note_deleted(struct machine *machine, int deleted)
 	return 0;
 }
 
+static int expire_group(struct machine *machine, struct slice group, int count)
+{
+	int code = 0;
+	if (machine->version >= FEATURE_KAFKA_BRIDGE)
+		code = catalog_unpublished_keep_oldest(machine->catalog, group, count);
+	return code != 0 ? code : note_deleted(machine, catalog_group_expire(machine->catalog, group, count));
+}
+
 static int expire_excess(struct machine *machine)
 {
 	struct excess excess;
 	int code = find_excess(machine, machine->settings.retention_count, &excess);
 	if (code == 0 && excess.without_key > 0)
-		code = note_deleted(machine, catalog_group_expire(machine->catalog, SLICE(""), excess.without_key));
+		code = expire_group(machine, SLICE(""), excess.without_key);
 	for (size_t i = 0; i < excess.share_count && code == 0; i++) {
 		const struct share *one = &excess.shares[i];
 		if (one->taken == 0)
 			continue;
-		code = note_deleted(machine, catalog_group_expire(machine->catalog, one->workflow, one->taken));
+		code = expire_group(machine, one->workflow, one->taken);
 		code = code != 0 ? code : catalog_early_expiry_put(machine->catalog, one->workflow, machine->now);
 	}
 	mem_free(excess.shares);
@@ -195,6 +204,8 @@ int machine_has_expired(struct machine *machine, msec now)
 	if (found == 0)
 		found = catalog_has_old_history(machine->catalog, before);
 	if (found == 0)
+		found = catalog_unpublished_has_expired(machine->catalog, before);
+	if (found == 0)
 		found = audit_has_expired(machine, now);
 	return found != 0 ? found : catalog_jobs_finished_before(machine->catalog, before);
 }
@@ -208,6 +219,8 @@ int apply_expire(struct machine *machine)
 		code = catalog_expire_old_history(machine->catalog, before, EXPIRE_HISTORY_AT_ONCE);
 	if (code == 0)
 		code = expire_instances(machine, before);
+	if (code >= 0 && machine->version >= FEATURE_KAFKA_BRIDGE)
+		code = catalog_unpublished_expire(machine->catalog, before);
 	if (code >= 0)
 		code = catalog_outdated_expire(machine->catalog);
 	if (code >= 0)

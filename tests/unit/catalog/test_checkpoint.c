@@ -249,6 +249,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO released_version VALUES ('j', 1)",
 		"INSERT INTO reverted_version VALUES ('j', 1)",
 		"INSERT INTO unhandled_signal VALUES ('p', 1, 1)",
+		"INSERT INTO unpublished_event (seq, finished_ms, instance, time_ms, kind) VALUES (1, 1, 1, 1, 'start')",
 		"INSERT INTO early_expiry VALUES ('p', 1)",
 		"UPDATE pi_instance SET keep_id = 1",
 		"UPDATE pi_instance SET scoped_key = 1",
@@ -369,7 +370,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 	const char *tables = "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'guard_*'"
 	                     " AND name NOT IN ('call_queue', 'call_lane', 'call_entry', 'call_indexing',"
 	                     " 'call_share', 'task_request')"; /* each server's own */
-	assert_int_equal(outside_number(fixture, tables), 85);
+	assert_int_equal(outside_number(fixture, tables), 86);
 }
 
 static void hash_does_not_depend_on_how_rows_came_there(void **state)

@@ -20,7 +20,7 @@ static const struct command_line commands[] = {
 	{
 		.words = "extension list",
 		.usage = "",
-		.summary = "list a node's extensions",
+		.summary = "list a node's extensions and their options, without secrets",
 		.example = "clusterctl extension list",
 		.flags = {NODE_FLAG},
 		.run = run_extension_list,

@@ -14,6 +14,7 @@
 #include "base/json_writer.h"
 #include "catalog/tables/control.h"
 #include "catalog/tables/stored_files.h"
+#include "catalog/tables/unpublished.h"
 #include "coordinator/state/cluster/stored_files.h"
 #include "coordinator/state/instances/call_limits.h"
 #include "coordinator/state/instances/deadlines.h"
@@ -90,7 +91,10 @@ static int delete_finished(struct machine *machine, uint64_t id, struct answer *
 	code = keeping_check_delete(machine, id, ret_answer);
 	if (code != 0 || ret_answer->code != 0)
 		return code;
-	code = catalog_instance_delete(machine->catalog, id);
+	if (machine->version >= FEATURE_KAFKA_BRIDGE)
+		code = catalog_unpublished_keep(machine->catalog, id);
+	if (code == 0)
+		code = catalog_instance_delete(machine->catalog, id);
 	machine->finished_count -= code == 1;
 	return code < 0 ? code : 0;
 }
