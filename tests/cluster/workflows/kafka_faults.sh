@@ -164,10 +164,8 @@ same "and none is lost" "$(kept)" "$(sql 'SELECT seq FROM pi_event ORDER BY seq'
 reload stall_ms=2000 takeover_ms=$((8000 * slowness))
 for _ in 1 2 3 4 5 6 7 8; do mock fail $OFFSET_COMMIT 0; done
 until_true "an idle bridge commits" answered $OFFSET_COMMIT
-kill -STOP "$node" # Claims are commits too, so only an offset that was moved shows a renewal.
-kafka -C -t clusterd.Command -p 0 -o beginning -c 1 -X group.id=clusterd.bridge >/dev/null
-! committed || fail "kcat has not moved the offset"
-kill -CONT "$node"
+# Claims are commits too, so only an offset that was moved shows a renewal.
+"$LAG" "$brokers" clusterd.bridge clusterd.Command rewind >/dev/null || fail "the offset cannot be moved"
 until_true "and renews its offsets" committed
 same "without reading a command again" "$(metric commands)" 0
 same "and is not taken for stalled" "$(metric stalls)" 0
