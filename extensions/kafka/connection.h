@@ -67,6 +67,7 @@ struct connection {
 	struct unanswered outputs[TOPICS];
 	struct claimant claimant;
 	struct topic_claim claims[TOPICS];
+	rd_kafka_resp_err_t group_error; /* Only the thread uses it; see explain_claim. */
 	pthread_mutex_t lock;
 	int64_t commit_ms;
 	bool for_history;

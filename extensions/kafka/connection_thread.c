@@ -60,6 +60,19 @@ static bool may_use(const struct connection *connection, size_t topic)
 	return connection->claims[topic].claim.state == CLAIM_HELD;
 }
 
+/* Without access to the group, a request only times out. librdkafka reports the cause once, in the consumer's queue. */
+static rd_kafka_resp_err_t explain_claim(struct connection *connection, rd_kafka_resp_err_t code)
+{
+	rd_kafka_message_t *message;
+	while ((message = rd_kafka_consumer_poll(connection->clients[CLAIMER].handle, 0)) != NULL) {
+		connection->group_error = message->err;
+		rd_kafka_message_destroy(message);
+	}
+	if (code != RD_KAFKA_RESP_ERR__TIMED_OUT)
+		connection->group_error = 0;
+	return connection->group_error != 0 ? connection->group_error : code;
+}
+
 /* Returns whether a consumer has been allowed to start. The claims are passed to the loop together, so that it uses no
  * topic before all have been read. */
 static bool renew_claims(struct connection *connection)
@@ -78,7 +91,7 @@ static bool renew_claims(struct connection *connection)
 			                   connection->outputs[i].topic);
 		else
 			claims[i].watched_ms = 0;
-		one->error = code;
+		one->error = explain_claim(connection, code);
 		if (code == 0 || one->failing_ms == 0)
 			one->failing_ms = code != 0 ? partitions_now_ms() : 0;
 	}
