@@ -122,6 +122,7 @@ static int64_t millionths_missing(const struct store *store)
 static void become_filled(struct store *store)
 {
 	store->copy.fill = FILL_DONE;
+	store->copy.knows_replicas = true;
 	clusterd_timer_set(store->copy.timer, -1);
 	work_submit(work_create(store, NULL, 0, NULL), remove_mark, mark_changed);
 }
@@ -198,6 +199,7 @@ void copy_state_start(struct store *store)
 	                                  .is_settled = access(settled, F_OK) == 0};
 	if (access(store->path, F_OK) != 0 || access(mark, F_OK) == 0)
 		copy_state_begin(store);
+	store->copy.knows_replicas = store->copy.fill == FILL_DONE;
 	copy_state_report(store);
 	free(settled);
 	free(mark);
@@ -221,6 +223,20 @@ uint64_t copy_state_ask_settled(struct store *store, uint64_t node, clusterd_rpc
 bool copy_state_is_yes(const struct clusterd_rpc_message *reply)
 {
 	return reply != NULL && reply->size == 1 && *(const char *)reply->data == '1';
+}
+
+static void greeter_answered(void *context, const struct clusterd_rpc_message *reply,
+                             const struct clusterd_error *error)
+{
+	(void)error;
+	((struct store *)context)->copy.knows_replicas |= copy_state_is_yes(reply);
+}
+
+void copy_state_greeted(struct store *store, uint64_t node)
+{
+	if (!store->copy.knows_replicas)
+		clusterd_rpc_call(store->extension, node, REPLICA_SERVICE, FILLED_METHOD, "", 0, (int)store->timeout_ms,
+		                  greeter_answered, store);
 }
 
 static void peer_told_settled(void *context, const struct clusterd_rpc_message *reply,

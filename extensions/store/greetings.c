@@ -146,6 +146,7 @@ static bool take_greeting(struct store *store, uint64_t node, const struct clust
 	store->roster.damaged = false;
 	roster_heard(&store->roster, node, true);
 	roster_note_clock(&store->roster, node, wall_ms);
+	copy_state_greeted(store, node);
 	struct member *member = roster_find(&store->roster, node);
 	if (member != NULL)
 		member->tells_clock = true;

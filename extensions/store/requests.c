@@ -15,7 +15,8 @@
 
 #define BATCH_MAX 1000
 #define REQUEST_MAX (768u << 10) /* leaves room for the keyspace and version of each record in a push */
-#define PATIENCE_DIVISOR 5       /* after this part of the timeout, all remaining nodes are asked */
+#define LOOK_AGAIN_MS 20
+#define PATIENCE_DIVISOR 5 /* after this part of the timeout, all remaining nodes are asked */
 
 enum method { METHOD_PUT, METHOD_GET, METHOD_DELETE, METHOD_COUNT };
 
@@ -32,11 +33,13 @@ struct request {
 	struct level level;
 	struct bytes message; /* for the other nodes */
 	struct clusterd_timer *timer;
+	struct clusterd_timer *wait;
 	bool eager;
 	size_t merging;                /* replies on the worker thread */
 	struct clusterd_error failure; /* the first of another node */
 	uint64_t superseded_at;        /* the highest timestamp that beat the write */
 	bool repeated;
+	int64_t waits_until_ms; /* for the list of replicas */
 };
 
 static int check_name(struct span name, const char *what, size_t limit, struct clusterd_error *error)
@@ -137,6 +140,7 @@ static void respond(struct work *work)
 	level_finish(&request->level);
 	bytes_finish(&request->message);
 	clusterd_timer_destroy(request->timer);
+	clusterd_timer_destroy(request->wait);
 	free(request);
 	work_destroy(work);
 }
@@ -323,6 +327,34 @@ static void start_reading(struct request *request)
 	ask_others(request->work);
 }
 
+static void start(void *context)
+{
+	struct request *request = context;
+	struct work *work = request->work;
+	struct store *store = work->store;
+	bool must_wait = request->level.kind >= LEVEL_QUORUM && !store->copy.knows_replicas;
+	/* A new replica would otherwise take the few that it has met for all of them. */
+	if (must_wait && clusterd_extension_now_ms(store->extension) < request->waits_until_ms) {
+		if (request->wait == NULL)
+			request->wait = clusterd_timer_create(store->extension, start, request);
+		clusterd_timer_set(request->wait, LOOK_AGAIN_MS);
+		return;
+	}
+	if (must_wait)
+		clusterd_error_set(&work->error, CLUSTERD_ERR_BUSY,
+		                   "level %s was not reached, because this replica is new and has not met one that has "
+		                   "the data; nothing was read or written",
+		                   request->level_name);
+	else if (request->method != METHOD_GET && store_is_frozen(store))
+		clusterd_error_set(&work->error, CLUSTERD_ERR_BUSY, FROZEN_TEXT);
+	if (work->error.code != 0)
+		respond(work);
+	else if (request->method == METHOD_GET)
+		start_reading(request);
+	else
+		work_submit(work, write_locally, ask_others);
+}
+
 void store_handle_keys(struct store *store, const struct clusterd_rpc_message *message)
 {
 	if (!store_admit(store, message))
@@ -335,8 +367,6 @@ void store_handle_keys(struct store *store, const struct clusterd_rpc_message *m
 		request->method++;
 	if (request->method == METHOD_COUNT)
 		clusterd_error_set(&work->error, CLUSTERD_ERR_INVALID, "the store has the methods put, get and delete");
-	else if (request->method != METHOD_GET && store_is_frozen(store))
-		clusterd_error_set(&work->error, CLUSTERD_ERR_BUSY, FROZEN_TEXT);
 	else if (request->method == METHOD_GET && store->rebuilding)
 		clusterd_error_set(
 			&work->error, CLUSTERD_ERR_BUSY,
@@ -345,10 +375,9 @@ void store_handle_keys(struct store *store, const struct clusterd_rpc_message *m
 		level_parse(&request->level, request->level_name, &work->error);
 
 	store_check_clock(store);
+	request->waits_until_ms = clusterd_extension_now_ms(store->extension) + store->timeout_ms;
 	if (work->error.code != 0)
 		respond(work);
-	else if (request->method == METHOD_GET)
-		start_reading(request);
 	else
-		work_submit(work, write_locally, ask_others);
+		start(request);
 }

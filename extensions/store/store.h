@@ -27,6 +27,7 @@ struct copy_state {
 	struct clusterd_request *query; /* This query reads the catalog's record of the replica. */
 	uint64_t question;              /* This call asks the round's peer whether it is filled. */
 	bool peer_is_filled;
+	bool knows_replicas;       /* This replica is filled, or has the roster of one that is. */
 	bool is_settled;           /* See levels.h. */
 	uint64_t settled_question; /* This call asks the same of the round's peer. */
 	bool peer_is_settled;
@@ -125,6 +126,8 @@ void copy_state_handle_question(struct store *store, const struct clusterd_rpc_m
 /* Asks a replica whether it is settled. A yes also holds for the calls that are made after this one. */
 uint64_t copy_state_ask_settled(struct store *store, uint64_t node, clusterd_rpc_done *callback, void *context);
 bool copy_state_is_yes(const struct clusterd_rpc_message *reply);
+/* Call it when that node has sent its roster. */
+void copy_state_greeted(struct store *store, uint64_t node);
 void copy_state_round_begins(struct store *store);
 void copy_state_round_advances(struct store *store); /* Call it only while no work item uses the round. */
 void copy_state_round_ends(struct store *store, bool complete, const struct clusterd_error *error);

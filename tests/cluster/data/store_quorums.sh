@@ -40,6 +40,17 @@ must of b store backup "$work/old.db"
 lose_copy rebuilt
 lose_copy restored "$work/old.db"
 
+for name in a b c; do unload $name; done
+rm "$work"/c/extensions/store/*
+must of c extension load store sync_interval=50ms timeout=300ms
+for level in quorum all; do
+	refused 1 "has not met one that has the data" of c store get s key --level $level
+	refused 1 "has not met one that has the data" of c store put s key lonely --level $level
+done
+unload c
+for name in a b c; do load $name; done
+all_settle
+
 unload a
 until_true "two settled replicas are a quorum" reads c restored
 load a
