@@ -139,6 +139,13 @@ class SubscriberStart(ClientsTest):
         self.assertEqual([(row["count"], row["data"]) for row in lines.records()[7:]], [(-2, "gone"), (-1, "added")])
         self.assertEqual(marked.data()[5:], ["kept", "new"])
 
+    def test_a_plain_count_is_that_of_all_partitions(self) -> None:
+        for part in range(2):
+            publisher = self.spawn("collection", "publish", "words", "--partition", f"{part}/2", "--epoch-line", ".")
+            self.feed(publisher, "+the\n+the\n.\n")
+        state = "collection", "subscribe", "words", "--wait", "--want", "state"
+        until(lambda: self.node.ctl(*state).stdout.splitlines() == ["=2 the", "=4 the"])
+
 
 class NewLeader(ClientsTest):
     def test_it_learns_of_the_waiting_subscribers(self) -> None:

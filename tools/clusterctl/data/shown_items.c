@@ -45,6 +45,17 @@ void shown_items_apply(struct shown_items *items, const struct clusterd_message 
 		forget(table, item);
 }
 
+int64_t shown_items_total(const struct shown_items *items, const struct clusterd_message *message)
+{
+	int64_t total = 0;
+	for (size_t part = 0; part < items->count; part++) {
+		struct shown_item *item;
+		HASH_FIND(hh, items->parts[part], message->data, message->size, item);
+		total += item != NULL ? item->count : 0;
+	}
+	return total;
+}
+
 void shown_items_reset(struct shown_items *items, uint32_t part)
 {
 	for (struct shown_item *item = *table_of(items, part); item != NULL; item = item->hh.next)

@@ -16,6 +16,8 @@ struct shown_items {
 
 /* Records an item of a state, or a change. */
 void shown_items_apply(struct shown_items *items, const struct clusterd_message *message);
+/* Returns the count of the message's item in all partitions together. */
+int64_t shown_items_total(const struct shown_items *items, const struct clusterd_message *message);
 /* Notes that a new state of the partition begins. */
 void shown_items_reset(struct shown_items *items, uint32_t part);
 /* Calls `print` with a removal for each item that the new state has not had, and forgets those items. */

@@ -37,8 +37,11 @@ struct printer {
 
 static void print_plainly(struct printer *printer, const struct clusterd_message *message)
 {
+	/* A plain line does not name its partition, so it sets the count of the whole collection. */
+	bool is_total = message->state && printer->removes_items;
 	if (printer->collection)
-		buffer_format(&printer->out, message->state ? "=%" PRIi64 " " : "%+" PRIi64 " ", message->count);
+		buffer_format(&printer->out, message->state ? "=%" PRIi64 " " : "%+" PRIi64 " ",
+		              is_total ? shown_items_total(&printer->shown, message) : message->count);
 	buffer_append(&printer->out, message->data, message->size);
 	buffer_append_char(&printer->out, '\n');
 }
