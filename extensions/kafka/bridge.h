@@ -34,7 +34,7 @@ enum topic {
 
 struct options {
 	const char *prefix;
-	const char *take_over; /* This is the id of another cluster, or empty. */
+	const char *take_over; /* This names another cluster's claim, or is empty. */
 	char *summary;         /* It has a line NAME=VALUE for each option that all nodes must share. */
 	char topics[TOPICS][TOPIC_NAME_SIZE];
 	bool consumes[INPUT_TOPICS];

@@ -33,7 +33,7 @@ static void prepare_claims(struct connection *connection)
 	struct client *claimer = &connection->clients[CLAIMER];
 	char group[TOPIC_NAME_SIZE];
 	snprintf(connection->claimant.cluster, CLUSTER_ID_SIZE, "%s", bridge->cluster_id);
-	snprintf(connection->claimant.take_over, CLUSTER_ID_SIZE, "%s", bridge->options.take_over);
+	snprintf(connection->claimant.take_over, CLAIM_NAME_SIZE, "%s", bridge->options.take_over);
 	for (size_t i = 0; i < INPUT_TOPICS; i++)
 		connection->claims[i].is_needed = bridge->options.consumes[i];
 	connection->claims[TOPIC_RESULTS].is_needed = bridge->options.results;
@@ -280,7 +280,7 @@ static void watch_claims(struct connection *connection)
 			              "cannot claim the topic %s in the group %s.owner, retrying: %s",
 			              bridge->options.topics[topic], bridge->options.prefix, rd_kafka_err2str(code));
 		connection->holds[topic] = claim->state == CLAIM_HELD;
-		connection->meets_other_cluster |= claim->state >= CLAIM_WATCHED;
+		connection->meets_other_cluster |= claim->state == CLAIM_REFUSED;
 		if (claim->state == CLAIM_REFUSED && !is_refused)
 			problem_begin_prefix(bridge, claim->owner);
 		is_refused |= claim->state == CLAIM_REFUSED;

@@ -54,7 +54,7 @@ static void client_destroy(struct client *client)
 static bool may_use(const struct connection *connection, size_t topic)
 {
 	for (size_t i = 0; i < TOPICS; i++) {
-		if (connection->claims[i].claim.state >= CLAIM_WATCHED)
+		if (connection->claims[i].claim.state == CLAIM_REFUSED)
 			return false;
 	}
 	return connection->claims[topic].claim.state == CLAIM_HELD;
@@ -89,8 +89,6 @@ static bool renew_claims(struct connection *connection)
 		if (code != RD_KAFKA_RESP_ERR__TIMED_OUT)
 			code = claim_renew(&claims[i], &connection->claimant, connection->clients[CLAIMER].handle,
 			                   connection->outputs[i].topic);
-		else
-			claims[i].watched_ms = 0;
 		one->error = explain_claim(connection, code);
 		if (code == 0 || one->failing_ms == 0)
 			one->failing_ms = code != 0 ? partitions_now_ms() : 0;

@@ -175,7 +175,8 @@ int options_read(struct options *options, const struct clusterd_extension *exten
 	const char *take_over = clusterd_extension_option(extension, "take_over");
 	options->take_over = take_over != NULL ? take_over : "";
 	if (take_over != NULL &&
-	    (strlen(take_over) != CLUSTER_ID_DIGITS || strspn(take_over, "0123456789abcdef") != CLUSTER_ID_DIGITS))
+	    (strlen(take_over) >= CLAIM_NAME_SIZE || strcspn(take_over, ".") != CLUSTER_ID_DIGITS ||
+	     strspn(take_over, "0123456789abcdef") != CLUSTER_ID_DIGITS))
 		return clusterd_error_set(error, CLUSTERD_ERR_INVALID,
 		                          "the option take_over must be the id of the cluster that uses the prefix; "
 		                          "`clusterctl problems` shows it");

@@ -52,7 +52,7 @@ struct problems *problems_create(struct bridge *bridge)
 	snprintf(problems->slots.key, sizeof problems->slots.key, "clusterd/problems/kafka/%s/slots",
 	         bridge->options.topics[TOPIC_ASSIGNMENT]);
 	problems->prefix = problems->options = (struct report){.bridge = bridge, .is_stored = true};
-	snprintf(problems->prefix.key, sizeof problems->prefix.key, "clusterd/problems/kafka/%s/prefix",
+	snprintf(problems->prefix.key, sizeof problems->prefix.key, "clusterd/problems/kafka/%s/refused",
 	         bridge->options.prefix);
 	return problems;
 }

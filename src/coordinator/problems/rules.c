@@ -365,6 +365,8 @@ void rule_reported(struct problem_list *list, struct slice key, struct slice val
 	struct slice subject = {key.data + strlen(PROBLEM_KEY_PREFIX), key.size - strlen(PROBLEM_KEY_PREFIX)};
 	const char *end = value.size != 0 ? memchr(value.data, '\n', value.size) : NULL;
 	struct problem *problem = problem_add(list, PROBLEM_EXTENSION_FAILING, subject, "%.*s", SLICE_ARGS(value));
+	const char *last_part = memrchr(key.data, '/', key.size);
+	problem->certain = slice_is((struct slice){last_part, (size_t)(key.data + key.size - last_part)}, "/refused");
 	if (end != NULL && end + 1 < value.data + value.size)
 		problem_remedy(list, problem, "%.*s", (int)(value.data + value.size - end - 1), end + 1);
 	else

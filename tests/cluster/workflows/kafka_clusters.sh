@@ -41,7 +41,6 @@ END
 prepare() {
 	of "$1" status --wait >/dev/null || fail "$1 does not get ready"
 	of "$1" process register "$work/twice.flow" >/dev/null || fail "the definitions are refused"
-	of "$1" setting set problem_after 0s >/dev/null
 }
 
 # An upgrade. Release 0.10 named a call without its cluster.
@@ -82,8 +81,8 @@ start second
 prepare second
 of second workflow start Twice 100 --key order >/dev/null
 load second
-until_true "a prefix that another cluster uses is refused" has_problem second prefix "another cluster, $(id_of first), uses the prefix"
-has "with the way to take it over" "$(problem second prefix)" "take_over=$(id_of first)"
+until_true "a prefix that another cluster uses is refused" has_problem second refused "another cluster, $(id_of first), uses the prefix"
+has "with the way to take it over" "$(problem second refused)" "take_over=$(id_of first)"
 metric_is second active 0 || fail "the refused bridge reports itself active"
 send Command '{"start":"Echo","arguments":{"n":1},"id":"for-first"}'
 until_true "the first cluster keeps its commands" query_is first "SELECT result FROM pi_instance WHERE key = 'for-first'" 1
@@ -93,8 +92,13 @@ of second extension unload kafka
 has "take_over needs an id" "$(of second extension load kafka "brokers=$brokers" take_over=true 2>&1)" "must be the id of the cluster"
 load second "take_over=$(id_of first)"
 until_true "the prefix is taken over" assigned_by second 100
-until_true "and the first cluster is refused" has_problem first prefix "another cluster, $(id_of second),"
-until_true "the second no longer is" has_no_problem second prefix
+until_true "and the first cluster is refused" has_problem first refused "take_over=$(id_of second).1"
+until_true "the second no longer is" has_no_problem second refused
+reload first "take_over=$(id_of second).1"
+until_true "the prefix is taken back, and the used option does not take it again" has_problem second refused "take_over=$(id_of first).2"
+until_true "so only one cluster has it" has_no_problem first refused
+reload second "take_over=$(id_of first).2"
+until_true "a new option takes it again" has_problem first refused "take_over=$(id_of second).3"
 stop_member first
 call=$(call_for 100)
 same "both clusters have given the same numbers to a call" "${call:0:4}" "${old:0:4}"
@@ -109,12 +113,15 @@ of second workflow start Twice 9 --key restored >/dev/null
 until_true "a call is open" assigned_by second 9
 old=$(call_for 9)
 of second snapshot save "$work/backup.db" >/dev/null || fail "the backup fails"
+claim=$(id_of second).3
 kill_member second
 "$CLUSTERCTL" snapshot restore "$work/backup.db" --data-dir "$work/third" &>/dev/null || fail "the restore fails"
 start third
 prepare third
 load third
-until_true "the prefix of a cluster that has ended is free" assigned_by third 9
+until_true "the prefix of a cluster that is down is refused" has_problem third refused "take_over=$claim"
+reload third "take_over=$claim"
+until_true "until it is taken over" assigned_by third 9
 answer "$old" 0
 answer "$(call_for 9)" 18
 same "a restored cluster has its own ids" "$(of third workflow wait restored)" 18
@@ -161,6 +168,7 @@ echo sasl.password=hunter2 >"$work/properties"
 load spare processes=Double,Mail "properties=$work/properties"
 has "the list has the options of each node" "$(of third extension list --node spare -o json)" \
 	"\"options\":{\"brokers\":\"$brokers\",\"takeover_ms\":\"4000\",\"processes\":\"Double,Mail\",\"properties\":\"$work/properties\"}"
+of third setting set problem_after 0s >/dev/null
 until_true "different options are a problem" has_problem third options/spare \
 	"spare would take the bridge over with processes=Double,Mail, but it runs with processes=Double:"
 reload spare processes=Double,Double concurrency=256 "properties=$work/properties" stall_ms=50000

@@ -176,13 +176,14 @@ until_true "a dead letter keeps its headers" dead_letter '^trace=7,error=the mes
 
 # A backup is restored for a drill, and then resumed.
 
+original=$(sql "SELECT value FROM meta WHERE key = 'cluster_id'")
 ctl snapshot save "$work/backup.db" >/dev/null || fail "the backup fails"
 stop_node
 rm -r "$data"
 "$CLUSTERCTL" snapshot restore "$work/backup.db" --data-dir "$data" --paused &>/dev/null || fail "the restore fails"
 command_for restored
 start_node
-load takeover_ms=2000
+load takeover_ms=2000 "take_over=$original"
 until_true "the bridge does not start in a paused cluster" grep -q "kafka: the cluster is paused" "$work/node.log"
 same "and consumes nothing" "$(metric active) $(metric commands)" "0 0"
 ctl setting set paused false >/dev/null
