@@ -132,6 +132,10 @@ static int act(struct backup *backup, const char *job, struct slice request)
 		words[count] = backup_text(backup, json_at(json_trim(request), count));
 	if (strcmp(words[0], "open") == 0)
 		return backup_open_repository(backup);
+	if (strcmp(words[0], "try-password") == 0)
+		return backup_restic(backup, (struct restic_call){.words = WORDS("cat", "config", "--no-lock"),
+		                                                  .purpose = "open the repository",
+		                                                  .is_quick = true});
 	int code = await_turn(backup);
 	if (code != EXIT_SUCCESS)
 		return code;

@@ -394,10 +394,10 @@ int catalog_task_delete(struct catalog *catalog, uint64_t job, uint32_t task);
 int catalog_tasks_delete(struct catalog *catalog, uint64_t job, uint32_t from); /* those from `from` on */
 int catalog_tasks(struct catalog *catalog, int (*each)(void *context, const struct catalog_task *task), void *context);
 /* Retention: deletes up to `count` allocations that finished before `before`, then up to `count` jobs that did and have none. Returns how
- * many rows or an ERR_. */
-int catalog_jobs_expire(struct catalog *catalog, msec before, int count);
-/* 1: some job or allocation finished before `before`; 0: none; or an ERR_. */
-int catalog_jobs_finished_before(struct catalog *catalog, msec before);
+ * many rows or an ERR_. With `by_job`, the allocations of a batch job or a finished job expire only when that job does. */
+int catalog_jobs_expire(struct catalog *catalog, msec before, int count, bool by_job);
+/* 1: catalog_jobs_expire would delete something; 0: nothing; or an ERR_. */
+int catalog_jobs_finished_before(struct catalog *catalog, msec before, bool by_job);
 
 /* --- topics (topics.c) ------------------------------------------------------------------------------------------------ */
 

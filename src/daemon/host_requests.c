@@ -97,8 +97,20 @@ void host_serve_volumes(void *context, uint64_t connection, uint32_t stream, con
                         struct slice payload)
 {
 	struct host *host = context;
-	const struct kept_directories *kept = step_logs_kept_directories(executor_logs(host->executor));
-	if (volume_service_request(host->volumes, kept, connection, stream, request, payload) != 0)
+	const char *kept = NULL;
+	int code = 0;
+	if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_FETCH_STEP)
+		code = kept_directories_find(step_logs_kept_directories(executor_logs(host->executor)),
+		                             request->fetch_step->instance, request->fetch_step->ref,
+		                             request->fetch_step->attempt, &kept);
+	else if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_FETCH_TASK_FILES ||
+	         request->body_case == CLUSTERD__WIRE__REQUEST__BODY_DELETE_TASK_FILES)
+		code = ERR_NOT_FOUND;
+	if (code == ERR_BUSY)
+		gatherer_respond(host->gatherer, connection, stream, SLICE("{\"pending\":true}"));
+	else if (code != 0)
+		gatherer_refuse(host->gatherer, connection, stream, code, "the node has no directory of that attempt");
+	else if (volume_service_request(host->volumes, kept, connection, stream, request, payload) != 0)
 		host_refuse_busy(host, connection, stream);
 }
 

@@ -8,6 +8,7 @@
 #include "coordinator/problems/notice.h"
 #include "coordinator/problems/rules.h"
 #include "coordinator/state/cluster/problems.h"
+#include "node/api/api.h"
 #include "node/backups/backups.h"
 #include "node/calls/calls.h"
 #include "node/cluster/cluster.h"
@@ -147,9 +148,12 @@ static int find_all(struct look *look)
 	msec since = node_time(node) > quiet ? node_time(node) - quiet : 0;
 	cluster_find_problems(node, is_awaited, &look->found);
 	calls_find_problems(node, &look->found);
+	tokens_find_problems(node, &look->found);
 	int code = jobs_find_problems(node, since, &look->found);
 	if (code == 0)
 		code = backups_find_problems(node, &look->found);
+	if (code == 0)
+		code = backups_find_missing(node, &look->found);
 	if (code == 0 &&
 	    (code = catalog_keys(node->catalog, SLICE(PROBLEM_KEY_PREFIX), SLICE(""), take_reported, &look->found)) > 0)
 		code = 0;

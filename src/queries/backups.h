@@ -29,6 +29,8 @@
 	" 'restored_from', entry ->> 'restored_from')) FROM (SELECT *," \
 	" (SELECT value FROM branch WHERE key < position ORDER BY key DESC) AS entry FROM (" BACKUP_LIST_SQL "))"
 
+#define BACKUP_IS_COMPLETE "SELECT 1 FROM (" BACKUP_LIST_SQL ") WHERE state = 'complete'"
+
 /* A line for each volume whose backup is only a dump. */
 #define BACKUP_DUMP_NOTES \
 	"SELECT group_concat(printf('The backup of %s of the job %s is only the dump %s," \

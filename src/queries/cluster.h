@@ -62,6 +62,13 @@
 /* How many stored values are encrypted with each cluster secret. */
 #define VALUES_BY_SECRET "SELECT key_id, count(*) FROM encrypted_value GROUP BY 1 ORDER BY 1"
 
+/* The backups that began up to this time may need the cluster secret ?1. Without a record of its rotation, all may. There is
+ * no row if the cluster has never encrypted a value. */
+#define SECRET_NEEDED_UNTIL \
+	"SELECT coalesce(rotated, 1 << 62) FROM (SELECT (SELECT CAST(value AS INTEGER) FROM meta" \
+	" WHERE key = 'reencrypted_ms.' || lower(?1)) AS rotated)" \
+	" WHERE rotated IS NOT NULL OR EXISTS (SELECT 1 FROM encrypted_value)"
+
 #define LIVE_NODE_ID "SELECT ?1, max(id) FROM node WHERE name = ?1 AND state = 'alive'"
 #define KEYS_BELOW "SELECT key FROM kv WHERE key > ?1 || '/' AND key < ?1 || '0'"
 

@@ -371,6 +371,19 @@
 #define SERVING_VERSION \
 	"SELECT coalesce((SELECT previous_version FROM rollout WHERE job = j.id AND state = 'failed'), version) FROM job AS j" \
 	" INDEXED BY job_finished WHERE finished_ms IS NULL AND name = ?1 AND parent IS NULL ORDER BY id DESC LIMIT 1"
+/* The declaration of that version. If the job is not active and ?2 is not empty, it is that of the newest version. */
+#define SERVING_SOURCE \
+	"SELECT source FROM process WHERE name = ?1 AND version = coalesce((" SERVING_VERSION ")," \
+	" (SELECT max(version) FROM process WHERE name = ?1 AND ?2 <> ''))"
+
+/* The state of the job ?1, and whether it is a submitted program. */
+#define JOB_IS_SUBMITTED \
+	"SELECT j.state, p.source LIKE " SUBMITTED_SOURCE " FROM job AS j LEFT JOIN process AS p USING (name, version)" \
+	" WHERE j.id = CAST(?1 AS INTEGER)"
+/* The last attempts of the next 500 tasks of the job ?1, from the task ?2 on. */
+#define LAST_ATTEMPTS \
+	"SELECT task, max(id), node, finished_ms IS NOT NULL FROM allocation INDEXED BY allocation_job" \
+	" WHERE job = CAST(?1 AS INTEGER) AND task >= CAST(?2 AS INTEGER) GROUP BY task ORDER BY task LIMIT 500"
 
 #define JOB_NAME_AND_VERSION "SELECT name, version FROM job WHERE id = CAST(?1 AS INTEGER)"
 

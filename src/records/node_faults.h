@@ -26,6 +26,7 @@ enum node_fault {
 };
 
 #define DISK_LOW_MIB 1024
+#define TASK_FILLED_DISK_REASON "the task filled the disk"
 /* Starts the error of an attempt that --protect-disk has ended. Any leader knows from it which node to avoid. */
 #define FILLED_DISK_REASON "the step filled the disk"
 
@@ -33,6 +34,10 @@ enum node_fault {
 #define KEY_FAULT_DISK "disk-fault"
 #define KEY_FAULT_POOL "pool-fault"
 #define KEY_DISK_USER "disk-user" /* what has filled a disk */
+/* The kept files and output of submitted jobs take a tenth of the disk. The value is a JSON array of their MiB, and of the
+ * id and the MiB of the job that has most. */
+#define KEY_JOB_FILES "job-files"
+#define KEY_EXPIRING_TOKENS "old-tokens" /* a JSON array of the names of tokens that are used here, and expire soon */
 #define KEY_FAULT_NETWORK "net-fault"
 #define KEY_FAULT_FILE "file-fault" /* the hash of a stored file that is not on a majority of the voters */
 /* The value is a JSON array. It has the number of files and bytes in a server's backlog, and then the same two numbers

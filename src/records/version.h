@@ -196,7 +196,10 @@ enum {
 	FEATURE_CHANGED_KINDS = 11,     /* The limits of a task end when its name becomes a workflow. */
 
 	/* Release 0.11 */
-	FEATURE_TLS_ONLY = 12,        /* No hint names the settings require_tls and allow_plaintext_peers. */
+	FEATURE_TLS_ONLY = 12, /* No hint names the settings require_tls and allow_plaintext_peers. */
+	FEATURE_JOB_RESULTS =
+		12, /* The allocations of a batch job, and any program for a retry, last as long as the job. */
+	FEATURE_ROTATION_TIMES = 12,  /* `meta` says when the last value was re-encrypted from each cluster secret. */
 	FEATURE_JOB_PROGRAMS = 12,    /* Every server has the view job_program. */
 	FEATURE_ELECTION_GROUPS = 12, /* A free election of a group goes to the node that leads the fewest. */
 	FEATURE_KAFKA_BRIDGE = 12,    /* Deletions fill unpublished_event, and `meta` has last_old_event. */

@@ -9,7 +9,8 @@ bool request_uses_pool(const Clusterd__Wire__Request *request)
 {
 	return request->body_case == BODY(QUERY) || request->body_case == BODY(UPLOAD_PROGRAM) ||
 	       request->body_case == BODY(BEGIN_EXEC) || request->body_case == BODY(BEGIN_VOLUME) ||
-	       request->body_case == BODY(PREPARE_VOLUME) || request->body_case == BODY(FETCH_STEP);
+	       request->body_case == BODY(PREPARE_VOLUME) || request->body_case == BODY(FETCH_STEP) ||
+	       request->body_case == BODY(FETCH_TASK_FILES);
 }
 
 struct pool_user pool_user_of(const Clusterd__Wire__Caller *caller)

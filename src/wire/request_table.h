@@ -141,6 +141,9 @@
 	X(READ_LOGS, READ, NAMED_NODE, READ, never, request_local, .service = HOST_LOGS) \
 	X(FETCH_STEP, CONTROL, NAMED_NODE, ADMIN, never, request_local, \
 	  .service = HOST_VOLUMES, .audit = {"workflow recreate --kept", NULL}) \
+	X(FETCH_TASK_FILES, CONTROL, NAMED_NODE, WRITE, never, request_local, .service = HOST_VOLUMES) \
+	X(DELETE_TASK_FILES, CONTROL, NAMED_NODE, WRITE, never, request_local, \
+	  .service = HOST_VOLUMES, .frees_space = true, .audit = {"job files --delete", "job"}) \
 	X(READ_USAGE, READ, NAMED_NODE, READ, never, request_local, .service = HOST_LOGS) \
 	X(FIND_FILE, READ, THIS_NODE, READ_OR_WORK, never, request_local, .service = HOST_FILES) \
 	X(CLAIM_FILE, WRITE, LEADER, WORK, never, request_claim_file, ) \

@@ -14,3 +14,8 @@ int catalog_backup_volumes(struct catalog *catalog, struct buffer *out)
 	statement_end(statement);
 	return result;
 }
+
+int catalog_has_volumes(struct catalog *catalog)
+{
+	return STATEMENT_HAS_ROW(catalog, STATEMENT_HAS_VOLUMES, sql_number(true));
+}

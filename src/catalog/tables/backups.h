@@ -62,11 +62,14 @@
 	" FROM kv, json_each(iif(json_valid(kv.value), kv.value, '[]')) AS e" \
 	" WHERE kv.key = '" BACKUP_KEY_LIST "' AND e.type = 'object'"
 
-#define BACKUP_STATEMENTS(X) X(STATEMENT_BACKUP_VOLUMES, BACKUP_VOLUMES_SQL)
+#define BACKUP_STATEMENTS(X) \
+	X(STATEMENT_HAS_VOLUMES, "SELECT 1 FROM volume WHERE created = ?1 LIMIT 1") \
+	X(STATEMENT_BACKUP_VOLUMES, BACKUP_VOLUMES_SQL)
 /* clang-format on */
 
 struct catalog;
 
+int catalog_has_volumes(struct catalog *catalog); /* returns 1, 0 or an ERR_ code */
 /* Appends the result of BACKUP_VOLUMES_SQL for all volumes. */
 int catalog_backup_volumes(struct catalog *catalog, struct buffer *out);
 

@@ -1,6 +1,7 @@
 /* See rules.h. */
 #include "coordinator/problems/rules.h"
 #include "base/error_summary.h"
+#include "base/json_reader.h"
 #include "coordinator/verdict.h"
 
 #include <inttypes.h>
@@ -301,6 +302,13 @@ static void rule_disks(struct problem_list *list, const struct node_facts *node)
 		problem_add(list, node->faults & FAULT_OTHER_DISK_FULL ? PROBLEM_DISK_FULL : PROBLEM_DISK_LOW,
 		            node->name, "%.*s%s%.*s", SLICE_ARGS(other), node->refuses ? "" : colon,
 		            node->refuses ? 0 : (int)user.size, user.data);
+	if (node->job_files.size != 0 && json_check(node->job_files, NULL) == 0)
+		problem_add(list, PROBLEM_JOB_FILES_LARGE, node->name,
+		            "the files and output of submitted jobs take %lld MiB, a tenth of the disk or more; "
+		            "job %lld has %lld MiB",
+		            json_number(json_at(node->job_files, 0)), json_number(json_at(node->job_files, 1)),
+		            json_number(json_at(node->job_files, 2)))
+			->job = (uint64_t)json_number(json_at(node->job_files, 1));
 	if (node->sync_ms > 0)
 		problem_add(list, PROBLEM_DISK_SLOW, node->name, "a sync takes about %lld ms",
 		            (long long)node->sync_ms);

@@ -83,8 +83,9 @@ struct node_facts {
 	bool outbound; /* no other machine connects to its address */
 	unsigned faults;
 	struct slice disk_fault, disk_user, network_fault, full_pool;
-	msec sync_ms;     /* 0: its disk is not slow */
-	msec clock_ahead; /* of most servers; 0 if that is not known */
+	struct slice job_files; /* the value of KEY_JOB_FILES */
+	msec sync_ms;           /* 0: its disk is not slow */
+	msec clock_ahead;       /* of most servers; 0 if that is not known */
 };
 void rule_node(struct problem_list *list, const struct node_facts *node);
 struct copy_inventory;

@@ -551,7 +551,8 @@ int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const 
 	bool gains_endpoints = machine->version < FEATURE_ENDPOINTS && command->machine_version >= FEATURE_ENDPOINTS;
 	bool gains_task_builds = machine->version < FEATURE_TASK_BUILDS && command->machine_version >= FEATURE_TASK_BUILDS;
 	bool gains_references = (machine->version < FEATURE_REFERENCES && command->machine_version >= FEATURE_REFERENCES) ||
-	                        (machine->version < FEATURE_PEOPLE && command->machine_version >= FEATURE_PEOPLE);
+	                        (machine->version < FEATURE_PEOPLE && command->machine_version >= FEATURE_PEOPLE) ||
+	                        (machine->version < FEATURE_JOB_RESULTS && command->machine_version >= FEATURE_JOB_RESULTS);
 	bool gains_unreadable = machine->version < FEATURE_UNREADABLE_FIELDS &&
 	                        command->machine_version >= FEATURE_UNREADABLE_FIELDS;
 	bool gains_bridge = machine->version < FEATURE_KAFKA_BRIDGE && command->machine_version >= FEATURE_KAFKA_BRIDGE;

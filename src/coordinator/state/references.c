@@ -5,7 +5,7 @@
 #include "coordinator/state/jobs/service_settings.h"
 #include "workflow/jobs/job.h"
 
-/* The program of an array stays for a retry whatever its size, and any other program up to this size. */
+/* In the log entries of release 0.10, a larger program stays for a retry only if it is that of an array. */
 #define RETRY_PROGRAM_MAX (1u << 20)
 
 struct writer {
@@ -43,7 +43,7 @@ static void add_of_job(struct writer *writer, const struct job_settings *job)
 	if (job->worker.prepare.size != 0)
 		add(writer, "prepared", SLICE(""), 0);
 	if (writer->version >= FEATURE_PEOPLE && job->program.size != 0 &&
-	    (job->max_failures > 0 || job->program.size <= RETRY_PROGRAM_MAX))
+	    (writer->version >= FEATURE_JOB_RESULTS || job->max_failures > 0 || job->program.size <= RETRY_PROGRAM_MAX))
 		add(writer, "retry_program", job->program.hash, 0);
 }
 

@@ -207,7 +207,9 @@ int machine_has_expired(struct machine *machine, msec now)
 		found = catalog_unpublished_has_expired(machine->catalog, before);
 	if (found == 0)
 		found = audit_has_expired(machine, now);
-	return found != 0 ? found : catalog_jobs_finished_before(machine->catalog, before);
+	return found != 0 ? found
+	                  : catalog_jobs_finished_before(machine->catalog, before,
+	                                                 machine->version >= FEATURE_JOB_RESULTS);
 }
 
 /* What has changed is written first: a row written after its instance was deleted would stay for ever. */
@@ -228,6 +230,7 @@ int apply_expire(struct machine *machine)
 	if (code == 0 && machine->version >= FEATURE_EXPIRED_JOBS)
 		code = catalog_jobs_remember(machine->catalog, before, EXPIRE_AT_ONCE);
 	if (code == 0)
-		code = catalog_jobs_expire(machine->catalog, before, EXPIRE_AT_ONCE);
+		code = catalog_jobs_expire(machine->catalog, before, EXPIRE_AT_ONCE,
+		                           machine->version >= FEATURE_JOB_RESULTS);
 	return code >= 0 ? audit_expire(machine) : code;
 }

@@ -11,7 +11,6 @@
 #include "daemon/services/volume_archive.h"
 #include "daemon/services/volume_moves.h"
 #include "daemon/services/volume_pauses.h"
-#include "executor/calls/kept_directories.h"
 #include "executor/tasks/start_check.h"
 #include "executor/tasks/volume_files.h"
 #include "executor/tasks/volume_records.h"
@@ -42,7 +41,7 @@ struct volume_transfer {
 	struct volume_archive *archive; /* NULL: this slot is free */
 	int hold;                       /* of an export that no task may disturb; otherwise -1 */
 	char *path;                     /* of an export; otherwise NULL */
-	bool is_upload;
+	bool by_writer;                 /* the role write may continue it */
 	struct pool_claim claim;
 	msec used;
 };
@@ -83,6 +82,7 @@ struct errand {
 	int hold; /* as in struct volume_transfer */
 	char *temporary;
 	uint32_t action;
+	bool by_writer;
 	bool live;
 	bool in_use;
 	char import[VOLUME_IMPORT_SIZE_MAX + 1];
@@ -237,8 +237,8 @@ static int open_transfer(struct errand *errand, struct volume_transfer *transfer
 {
 	*transfer = (struct volume_transfer){.id = errand->transfer, .hold = errand->hold, .used = errand->now};
 	buffer_format(&errand->data, "{\"transfer\":%" PRIu64 "}", transfer->id);
-	transfer->is_upload = errand->action == ACTION(UPLOAD);
-	if (transfer->is_upload)
+	transfer->by_writer = errand->by_writer;
+	if (errand->action == ACTION(UPLOAD))
 		return volume_archive_upload(errand->path, errand->temporary, errand->import, errand->sync,
 		                             &transfer->archive, &errand->error);
 	if (errand->action == ACTION(IMPORT))
@@ -279,7 +279,7 @@ static int continue_transfer(struct errand *errand)
 	for (size_t i = 0; i < TRANSFERS_MAX; i++) {
 		struct volume_transfer *transfer = &errand->service->transfers[i];
 		if (transfer->archive == NULL || transfer->id != errand->transfer ||
-		    transfer->is_upload != (errand->action == ACTION(UPLOAD)))
+		    transfer->by_writer != errand->by_writer)
 			continue;
 		int code = volume_archive_step(transfer->archive, errand->offset, &errand->data, &errand->error);
 		errand->continues = code == 0 && errand->data.size != 0;
@@ -574,22 +574,16 @@ static int prepare_for_writer(struct errand *errand, const Clusterd__Wire__Volum
 	return 0;
 }
 
-static int prepare_step(struct errand *errand, const struct kept_directories *kept,
-                        const Clusterd__Wire__FetchStep *body)
+static void prepare_kept(struct errand *errand, const char *path)
 {
-	const char *path = NULL;
-	int code = kept_directories_find(kept, body->instance, body->ref, body->attempt, &path);
-	if (code == ERR_BUSY)
-		buffer_append_string(&errand->data, "{\"pending\":true}");
 	errand->action = ACTION(EXPORT);
 	errand->transfer = errand->service->next_id++;
 	errand->path = mem_string(path);
-	errand->work = code == 0 ? begin_transfer : NULL;
-	return code == ERR_NOT_FOUND ? error_set(&errand->error, code, "the node has no directory of that attempt") : 0;
+	errand->work = begin_transfer;
 }
 
-int volume_service_request(struct volume_service *service, const struct kept_directories *kept, uint64_t connection,
-                           uint32_t stream, const Clusterd__Wire__Request *request, struct slice payload)
+int volume_service_request(struct volume_service *service, const char *kept, uint64_t connection, uint32_t stream,
+                           const Clusterd__Wire__Request *request, struct slice payload)
 {
 	if (service->thread == NULL && jobs_create("volumes", &service->thread) == 0) {
 		service->watch = jobs_watch(service->loop, service->thread);
@@ -603,10 +597,12 @@ int volume_service_request(struct volume_service *service, const struct kept_dir
 	errand->connection = connection;
 	errand->stream = stream;
 	bool uploads = request->body_case == CLUSTERD__WIRE__REQUEST__BODY_CONTINUE_UPLOAD;
+	errand->by_writer = uploads || request->body_case == CLUSTERD__WIRE__REQUEST__BODY_FETCH_TASK_FILES;
 	if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_PREPARE_VOLUME) {
+		errand->by_writer = true;
 		errand->code = prepare_for_writer(errand, request->prepare_volume);
-	} else if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_FETCH_STEP) {
-		errand->code = prepare_step(errand, kept, request->fetch_step);
+	} else if (kept != NULL) {
+		prepare_kept(errand, kept);
 	} else if (uploads || request->body_case == CLUSTERD__WIRE__REQUEST__BODY_CONTINUE_VOLUME) {
 		errand->work = continue_transfer; /* the two requests share a union */
 		errand->action = uploads ? ACTION(UPLOAD) : ACTION(IMPORT);

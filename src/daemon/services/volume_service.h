@@ -1,5 +1,5 @@
 /* Serves the requests about the files of this node's volumes: their list, sizes, records, deletion, export and import.
- * It also exports the kept directories of failed steps. The work is done on a thread that is started by the first request. */
+ * It also exports the kept directories of steps and tasks. The work is done on a thread that is started by the first request. */
 #ifndef CLUSTERD_DAEMON_SERVICES_VOLUME_SERVICE_H
 #define CLUSTERD_DAEMON_SERVICES_VOLUME_SERVICE_H
 
@@ -7,7 +7,6 @@
 #include "daemon/services/desk.h"
 #include "records/shared_pool.h"
 
-struct kept_directories;
 struct volume_service;
 
 /* The absolute path of the option volume-dir, or of its default. The caller frees it. */
@@ -24,9 +23,10 @@ void volume_service_list(const struct volume_service *service, struct buffer *in
                          struct buffer *all);
 void volume_service_retire(const struct volume_service *service, struct slice job, struct slice name, uint32_t task);
 void volume_service_supersede(const struct volume_service *service, struct slice job, struct slice name, uint32_t task);
-/* ERR_BUSY: the request is not answered. */
-int volume_service_request(struct volume_service *service, const struct kept_directories *kept, uint64_t connection,
-                           uint32_t stream, const Clusterd__Wire__Request *request, struct slice payload);
+/* `kept` is the directory that a FetchStep or FetchTaskFiles asks for, and otherwise NULL. ERR_BUSY: the request is not
+ * answered. */
+int volume_service_request(struct volume_service *service, const char *kept, uint64_t connection, uint32_t stream,
+                           const Clusterd__Wire__Request *request, struct slice payload);
 struct pool_report volume_service_pool_report(const struct volume_service *service);
 int volume_directory_check(const char *directory, const struct config *config, struct error *error);
 int volume_directory_check_removable(const char *directory, const char *path, struct error *error);

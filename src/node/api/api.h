@@ -71,6 +71,8 @@ void topics_sweep(struct node *node);                                /* what has
 
 /* tokens.c */
 void tokens_changed(struct node *node); /* in the catalog */
+struct problem_list;
+void tokens_find_problems(const struct node *node, struct problem_list *problems); /* those in use that expire soon */
 void tokens_members_changed(struct node *node);
 void tokens_peer_changed(struct node *node, uint64_t member); /* its connection has opened or closed */
 void tokens_message(struct node *node, uint64_t member, const Clusterd__Wire__Tokens *message);

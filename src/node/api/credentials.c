@@ -16,6 +16,7 @@
 
 struct entry {
 	struct credential credential;
+	msec used;  /* when a client last showed it, since 1970; only if it expires */
 	bool stale; /* during a replacement: not seen in the new list yet */
 	UT_hash_handle hh;
 };
@@ -202,7 +203,24 @@ const struct credential *node_credential(struct node *node, const unsigned char 
 	follow_secret(node);
 	tokens_refresh(node);
 	struct entry *entry = entry_find(node->api->credentials, identity);
+	if (entry != NULL && entry->credential.expires != 0)
+		entry->used = node->host->clock.wall(node->context);
 	return entry != NULL && !has_expired(node, &entry->credential) ? &entry->credential : NULL;
+}
+
+void credentials_note_connections(struct node *node)
+{
+	msec wall = node->host->clock.wall(node->context);
+	for (struct binding *binding = node->api->credentials->bindings; binding != NULL; binding = binding->hh.next) {
+		if (binding->entry != NULL)
+			binding->entry->used = wall;
+	}
+}
+
+msec credentials_last_use(const struct node *node, const unsigned char identity[TOKEN_IDENTITY_SIZE])
+{
+	const struct entry *entry = entry_find(node->api->credentials, identity);
+	return entry != NULL ? entry->used : 0;
 }
 
 const struct credential *node_cluster_credential(struct node *node)

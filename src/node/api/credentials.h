@@ -13,6 +13,10 @@ bool credentials_of_connection(const struct node *node, uint64_t connection, con
 /* The sorted ticket_holder of every cluster token and named token. The caller frees the array. */
 uint64_t *credentials_holders(struct node *node, size_t *ret_count);
 void credentials_connection_closed(struct node *node, uint64_t connection);
+/* When a client last showed this expiring token to the node, since 1970; 0: never. An open connection counts as of the
+ * last call of credentials_note_connections. */
+msec credentials_last_use(const struct node *node, const unsigned char identity[TOKEN_IDENTITY_SIZE]);
+void credentials_note_connections(struct node *node);
 /* Follows changes of the cluster secret, and ends the credentials that have expired. */
 void credentials_turn(struct node *node);
 msec credentials_deadline(const struct node *node);

@@ -6,14 +6,17 @@
  * change when all live members have confirmed it. */
 #include "node/api/access.h"
 
+#include "base/json_reader.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "catalog/tables/access.h"
+#include "coordinator/problems/list.h"
 #include "coordinator/state/cluster/access.h"
 #include "node/api/credentials.h"
 #include "node/api/handlers.h"
 #include "node/api/parts.h"
 #include "records/bytes.h"
+#include "records/node_faults.h"
 #include "wire/crypto/envelope.h"
 #include "wire/frame.h"
 
@@ -22,12 +25,17 @@
 #define CONFIRM_MS 3000 /* a change waits this long for members that seem to be alive */
 #define RESEND_MS 1000
 #define PENDING_MS 10000 /* after its start, an agent expects the list for this long */
+#define ANNOUNCE_MS 1000
+#define DAY_MS (24 * 3600 * 1000LL)
+#define WARNING_MAX_MS (30 * DAY_MS) /* before a token expires */
+#define REFUSAL_MS (3600 * 1000LL)   /* for which an expired token counts as being in use */
 
 /* A key stays once it is decrypted: an agent's copy of the envelope does not follow a rotation of the secret. */
 struct token {
 	struct credential credential;
 	char envelope[ENVELOPE_SIZE];
 	bool decrypted;
+	msec created;
 };
 
 struct token_list {
@@ -53,6 +61,7 @@ struct tokens {
 	struct recipient *recipients;
 	msec look_at; /* when the leader next looks at the members and the waiting responses */
 	msec respond_by;
+	msec announce_at; /* when the node next gossips its expiring tokens */
 };
 
 struct tokens *tokens_create(void)
@@ -104,6 +113,7 @@ static void list_add(void *context, const struct catalog_token *row)
 	struct token *token = &list->items[list->count++];
 	*token = (struct token){.credential = {.kind = CREDENTIAL_NAMED, .role = role, .expires = row->expires_ms}};
 	token->credential.scope = scope;
+	token->created = row->created_ms;
 	memcpy(token->credential.name, row->name.data, row->name.size);
 	memcpy(token->credential.key.identity, row->identity.data, TOKEN_IDENTITY_SIZE);
 	memcpy(token->envelope, row->envelope.data, ENVELOPE_SIZE);
@@ -208,10 +218,10 @@ static void receive_list(struct node *node, uint64_t member, const Clusterd__Wir
 	if (message->index > tokens->index || (node->agent && message->term > tokens->term)) {
 		for (size_t i = 0; i < message->n_tokens; i++) {
 			const Clusterd__Wire__TokenRow *row = message->tokens[i];
-			list_add(&list, &(struct catalog_token){slice_of(row->name), slice_of(row->role), 0,
-			                                        (msec)row->expires_ms, to_slice(row->identity),
-			                                        to_slice(row->envelope), slice_of(row->workflows),
-			                                        slice_of(row->keys), slice_of(row->user)});
+			list_add(&list, &(struct catalog_token){
+						slice_of(row->name), slice_of(row->role), (msec)row->created_ms,
+						(msec)row->expires_ms, to_slice(row->identity), to_slice(row->envelope),
+						slice_of(row->workflows), slice_of(row->keys), slice_of(row->user)});
 		}
 		adopt(node, list, message->index);
 	}
@@ -283,6 +293,7 @@ static Clusterd__Wire__Tokens *build_message(struct node *node, struct arena *ar
 		row->workflows = token->credential.scope.workflows;
 		row->keys = token->credential.scope.keys;
 		row->user = token->credential.scope.user;
+		row->created_ms = (uint64_t)token->created;
 		row->expires_ms = (uint64_t)token->credential.expires;
 		row->identity = (ProtobufCBinaryData){TOKEN_IDENTITY_SIZE, token->credential.key.identity};
 		row->envelope = (ProtobufCBinaryData){ENVELOPE_SIZE, (uint8_t *)token->envelope};
@@ -359,6 +370,75 @@ void tokens_await_members(struct node *node, const struct waiter *waiter)
 	tokens->look_at = 0;
 }
 
+/* --- tokens that expire while they are in use --------------------------------------------------------------------- */
+
+/* As for a certificate, the warning takes the last sixth of its life. A leader of release 0.10 sends no `created`. */
+static msec warning_begins(const struct token *token)
+{
+	msec expires = token->credential.expires;
+	return expires == 0 || token->created == 0
+	               ? MSEC_NEVER
+	               : expires - msec_earlier((expires - token->created) / 6, WARNING_MAX_MS);
+}
+
+/* Only the node that a client talks to sees the use. The names that do not fit follow when others have been revoked. */
+static void announce_expiring(struct node *node)
+{
+	const struct token_list *list = &node->api->tokens->list;
+	struct buffer names = BUFFER_EMPTY;
+	msec wall = node->host->clock.wall(node->context);
+	bool has_noted = false;
+	for (const struct token *token = list->items; token != NULL && token < list->items + list->count; token++) {
+		const struct credential *credential = &token->credential;
+		if (wall < warning_begins(token))
+			continue;
+		if (!has_noted)
+			credentials_note_connections(node);
+		has_noted = true;
+		msec used = credentials_last_use(node, credential->key.identity);
+		if (used >= warning_begins(token) &&
+		    wall - REFUSAL_MS < (used > credential->expires ? used : credential->expires) &&
+		    names.size + strlen(credential->name) + strlen(",\"\"]") <= FAULT_DETAIL_MAX)
+			buffer_format(&names, "%c\"%s\"", names.size == 0 ? '[' : ',', credential->name);
+	}
+	buffer_append_string(&names, names.size != 0 ? "]" : "");
+	node_set_fault_detail(node, KEY_EXPIRING_TOKENS, buffer_string(&names));
+	buffer_finish(&names);
+}
+
+static void add_expiring(const struct node *node, struct slice name, struct problem_list *problems)
+{
+	const struct token_list *list = &node->api->tokens->list;
+	msec wall = node->host->clock.wall(node->context);
+	for (size_t i = 0; i < list->count; i++) {
+		const struct credential *credential = &list->items[i].credential;
+		long long days = (credential->expires - wall) / DAY_MS + 1;
+		if (!json_is(name, credential->name) || wall < warning_begins(&list->items[i]))
+			continue;
+		if (wall < credential->expires)
+			problem_add(problems, PROBLEM_TOKEN_EXPIRING, slice_of(credential->name),
+			            "the token is in use, and expires within %lld day%s", days, days == 1 ? "" : "s");
+		else
+			problem_add(problems, PROBLEM_TOKEN_EXPIRING, slice_of(credential->name),
+			            "the token is in use, and has expired");
+	}
+}
+
+void tokens_find_problems(const struct node *node, struct problem_list *problems)
+{
+	struct gossip_member member;
+	struct slice names;
+	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
+		if (!gossip_is_live(&member) || !gossip_value(&member, KEY_EXPIRING_TOKENS, &names) ||
+		    json_check(names, NULL) != 0)
+			continue;
+		JSON_EACH (name, names)
+			add_expiring(node, name, problems);
+	}
+}
+
+/* --- turns -------------------------------------------------------------------------------------------------------- */
+
 void tokens_turn(struct node *node, msec now)
 {
 	struct tokens *tokens = node->api->tokens;
@@ -369,6 +449,10 @@ void tokens_turn(struct node *node, msec now)
 		forget_recipients(tokens);
 	}
 	tokens_refresh(node);
+	if (now >= tokens->announce_at) {
+		tokens->announce_at = now + ANNOUNCE_MS;
+		announce_expiring(node);
+	}
 	if (now < tokens->look_at || catalog_committing(node->catalog)) /* Reading the catalog would block. */
 		return;
 	bool waits = distributes(node) && send_lists(node, now);

@@ -8,5 +8,7 @@ struct problem_list;
 /* Adds a damaged repository, and the volumes that get no reliable copy. A volume that a run could not save needs no rule,
  * because it fails that run. */
 int backups_find_problems(struct node *node, struct problem_list *list);
+/* Adds that the cluster has data outside its catalog, but no complete backup. Call it after jobs_find_problems. */
+int backups_find_missing(struct node *node, struct problem_list *list);
 
 #endif

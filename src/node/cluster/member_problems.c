@@ -101,6 +101,7 @@ static void look_at_node(const struct node *node, const struct node_use *use, wo
 		facts.faults = (unsigned)cluster_number(&member, KEY_FAULTS, UINT32_MAX);
 		gossip_value(&member, KEY_FAULT_DISK, &facts.disk_fault);
 		gossip_value(&member, KEY_DISK_USER, &facts.disk_user);
+		gossip_value(&member, KEY_JOB_FILES, &facts.job_files);
 		gossip_value(&member, KEY_FAULT_NETWORK, &facts.network_fault);
 		gossip_value(&member, KEY_FAULT_POOL, &facts.full_pool);
 		msec away = gossip_is_live(&member) ? 0 : node->host->clock.now(node->context) - member.since;

@@ -303,6 +303,7 @@ Clusterd__Wire__TaskOrder *task_order_pack(const struct allocation *allocation, 
 	order->timeout_signal_before_ms = (uint64_t)settings->timeout_signal_before;
 	order->stop_alone = settings->stop_alone;
 	JOB_SETTINGS(SETTING_SKIP, PACK, SETTING_SKIP)
+	order->batch = job_kind(allocation->job) == JOB_BATCH;
 	order->serves = settings->worker.enabled;
 	if (settings->worker.prepare.size != 0)
 		pack_prepare(definition, machine, order, arena);

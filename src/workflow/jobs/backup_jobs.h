@@ -20,6 +20,8 @@
 #define BACKUP_EVERY_VARIABLE "BACKUP_VERIFY_EVERY"
 #define BACKUP_PARTS_VARIABLE "BACKUP_VERIFY_PARTS"
 
+#define BACKUP_PASSWORD_VARIABLE "RESTIC_PASSWORD" /* in their `secrets` */
+
 /* The command line of the node's own process: the mark, and then these. */
 #define BACKUP_TASK_MARK "--backup-task"
 enum { BACKUP_ARG_SOCKET = 2, BACKUP_ARG_ALLOCATION, BACKUP_ARG_REQUEST, BACKUP_ARG_STRICT, BACKUP_ARGS };

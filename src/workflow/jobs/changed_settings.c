@@ -85,6 +85,17 @@ int job_settings_change(struct slice declaration, struct slice changes, struct b
 	return code;
 }
 
+void job_setting_text(struct slice declaration, const char *name, struct buffer *out)
+{
+	struct parsed parsed;
+	parse(&parsed, declaration);
+	for (uint32_t i = 0; parsed.settings != NULL && i < parsed.settings->count; i++) {
+		if (slice_is(parsed.settings->entries[i].key.text, name))
+			buffer_append_slice(out, span_text(parsed.settings->entries[i].value->span));
+	}
+	parsed_finish(&parsed);
+}
+
 bool job_setting_is_one(struct slice name, struct slice value)
 {
 	struct buffer text = BUFFER_EMPTY;

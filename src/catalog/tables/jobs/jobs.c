@@ -102,11 +102,21 @@ static int expire(struct catalog *catalog, enum statement_id id, msec before, in
 	return result == 0 ? sqlite3_changes(catalog->database) : result;
 }
 
-int catalog_jobs_expire(struct catalog *catalog, msec before, int count)
+static int expire_by_job(struct catalog *catalog, msec before, int count)
+{
+	int of_old_jobs = expire(catalog, STATEMENT_ALLOCATIONS_EXPIRE_WITH_JOB, before, count);
+	if (of_old_jobs < 0)
+		return of_old_jobs;
+	int of_services = expire(catalog, STATEMENT_SERVICE_ALLOCATIONS_EXPIRE, before, count - of_old_jobs);
+	return of_services < 0 ? of_services : of_old_jobs + of_services;
+}
+
+int catalog_jobs_expire(struct catalog *catalog, msec before, int count, bool by_job)
 {
 	if (before <= 0)
 		return 0;
-	int allocations = expire(catalog, STATEMENT_ALLOCATIONS_EXPIRE, before, count);
+	int allocations = by_job ? expire_by_job(catalog, before, count)
+	                         : expire(catalog, STATEMENT_ALLOCATIONS_EXPIRE, before, count);
 	if (allocations < 0)
 		return allocations;
 	int tasks = expire(catalog, STATEMENT_INCOMPLETE_EXPIRE, before, count);
@@ -115,10 +125,12 @@ int catalog_jobs_expire(struct catalog *catalog, msec before, int count)
 	return jobs < 0 ? jobs : allocations + jobs;
 }
 
-int catalog_jobs_finished_before(struct catalog *catalog, msec before)
+int catalog_jobs_finished_before(struct catalog *catalog, msec before, bool by_job)
 {
 	if (before <= 0)
 		return 0;
 	int result = STATEMENT_HAS_ROW(catalog, STATEMENT_ALLOCATION_EXPIRED, sql_number(before));
+	if (result == 1 && by_job)
+		result = STATEMENT_HAS_ROW(catalog, STATEMENT_SERVICE_ALLOCATION_EXPIRED, sql_number(before));
 	return result == 0 ? STATEMENT_HAS_ROW(catalog, STATEMENT_JOB_EXPIRED, sql_number(before)) : result;
 }

@@ -111,6 +111,19 @@ static int delete_secret(struct machine *machine, struct slice name, struct answ
 	return catalog_secret_delete(machine->catalog, name);
 }
 
+/* A backup from before this time may have values that only the old cluster secret opens. The id of that secret is in the
+ * bytes 1 to 8 of the envelope, in little-endian order. */
+static int note_rotation(struct machine *machine, struct slice old_envelope)
+{
+	struct buffer key = BUFFER_EMPTY;
+	buffer_append_string(&key, "reencrypted_ms.");
+	for (size_t i = 8; i > 0 && i < old_envelope.size; i--)
+		buffer_format(&key, "%02x", (unsigned char)old_envelope.data[i]);
+	int code = catalog_meta_set_number(machine->catalog, buffer_string(&key), (uint64_t)machine->now);
+	buffer_finish(&key);
+	return code;
+}
+
 int apply_secrets(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
 	struct slice name = to_slice(command->put_secret->name);
@@ -124,5 +137,7 @@ int apply_secrets(struct machine *machine, const Log__Entry *command, struct ans
 	                                        to_slice(command->put_secret->envelope));
 	if (replaced == 1 && slice_is(to_slice(command->put_secret->table), "secret"))
 		remember(machine, name, to_slice(command->put_secret->envelope), machine_secret_version(machine, name));
+	if (replaced == 1 && machine->version >= FEATURE_ROTATION_TIMES)
+		return note_rotation(machine, to_slice(command->put_secret->previous));
 	return replaced < 0 ? replaced : 0;
 }

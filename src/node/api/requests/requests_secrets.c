@@ -5,6 +5,8 @@
 #include "coordinator/state/cluster/secrets.h"
 #include "node/api/handlers.h"
 #include "wire/crypto/user_secret.h"
+#include "workflow/jobs/backup_jobs.h"
+#include "workflow/jobs/job.h"
 
 #include <stdio.h>
 
@@ -71,6 +73,22 @@ static bool is_stored(const struct node *node, struct slice name, struct slice v
 	return equal;
 }
 
+/* The cluster may have the only copy of that password. A value that it cannot decrypt is lost already. */
+static bool is_repository_password(const struct node *node, struct slice name)
+{
+	const struct definition *tool = registry_find(machine_registry(node->machine), SLICE(BACKUP_TOOL_JOB), 0);
+	struct slice envelope = machine_secret(node->machine, name);
+	size_t index;
+	if (tool == NULL || tool->kind != DEFINITION_JOB || envelope.size == 0 ||
+	    !secret_find_key(node->secret, envelope_key_id(envelope), &index))
+		return false;
+	for (uint32_t i = 0; i < tool->job->secrets.count; i++) {
+		if (slice_is(tool->job->secrets.items[i].variable, BACKUP_PASSWORD_VARIABLE))
+			return slice_equal(tool->job->secrets.items[i].name, name);
+	}
+	return false;
+}
+
 /* During a rotation the receiving node may have used another key, so the leader encrypts the value with its own. */
 bool secret_seal_again(const struct request *request, struct slice name, struct slice envelope, struct buffer *out,
                        struct slice *ret_equal)
@@ -106,6 +124,12 @@ void request_put_secret(const struct request *request)
 	command.put_secret->envelope = to_bytes(buffer_slice(&envelope));
 	if (request->message->put_secret->if_changed && equal.size != 0)
 		respond_text(request, SLICE("{\"unchanged\":true}"));
+	else if (equal.size == 0 && !request->message->put_secret->force &&
+	         is_repository_password(request->node, to_slice(command.put_secret->name)))
+		request_refuse(
+			request, ERR_CONFLICT,
+			"this secret is the password of the backup repository; replace it with `clusterctl secret "
+			"put`, which checks that the new value opens the repository");
 	else
 		request_propose(request, &command);
 	buffer_finish(&envelope);
@@ -118,7 +142,15 @@ void request_delete_secret(const struct request *request)
 	command.put_secret->name = bytes_of(request->message->delete_secret->name);
 	if (check_name(request, to_slice(command.put_secret->name), &error) != 0)
 		request_refuse(request, error.code, "%s", error.text);
-	else if (is_supported(request))
+	else if (!is_supported(request))
+		return;
+	else if (!request->message->delete_secret->force &&
+	         is_repository_password(request->node, to_slice(command.put_secret->name)))
+		request_refuse(
+			request, ERR_CONFLICT,
+			"this secret is the password of the backup repository, and no backup can be read without "
+			"it; configure another one first, or give it up with `clusterctl secret delete --force`");
+	else
 		request_propose(request, &command);
 }
 
