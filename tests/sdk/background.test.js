@@ -1,4 +1,4 @@
-// Errors and steps that a workflow function does not wait for appear in its log.
+// Errors and steps that a workflow function leaves behind appear in its log. endings.test.js has those that decide its end.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NonRetryableError } from "clusterd";
@@ -24,13 +24,8 @@ test("a bug in a background task is reported at once, and only once", async () =
   await instance.cluster.advance();
   assert.match(instance.log, /^warning: .*nothing has awaited it: TypeError: .*missing.*background\.test\.js/s);
   instance.signal("done");
-  await instance.result();
+  await assert.rejects(instance.result(), { type: "TypeError" });
   assert.equal(instance.log.match(/warning:/g).length, 1);
-});
-
-test("a failed step that is never awaited is reported at the end", async () => {
-  for (const begin of [failing, async (ctx) => failing(ctx), (ctx) => failing(ctx).finally(() => {})])
-    assert.match(await logOf(async (ctx) => void (begin(ctx), await ctx.sleep(10))), /awaited it: StepError: fail fa/);
 });
 
 test("errors that the function handles are not reported", async () => {
@@ -52,19 +47,6 @@ test("a step that the end of the function cuts off is reported", async () => {
     await Promise.all([failing(ctx).catch(cleanUp), failing(ctx)]);
   });
   assert.match(log, /^warning: the function ended without waiting for the step undo/);
-});
-
-test("a start or send whose failure the function cannot see any more is reported", async () => {
-  for (const begin of [(ctx) => ctx.start("Missing", {}, { detached: true }), (ctx) => ctx.send(99, "paid")]) {
-    assert.match(await logOf(async (ctx) => void begin(ctx)), /^warning: .* "(Missing|paid)", which may have failed/);
-    assert.equal(await logOf((ctx) => begin(ctx).catch(() => {})), "");
-    const endsFirst = async (ctx) => {
-      const first = ctx.send(ctx.instance, "other");
-      begin(ctx);
-      await first;
-    };
-    assert.match(await logOf(endsFirst), /^warning: .* "(Missing|paid)", which has failed: /);
-  }
 });
 
 test("the clean-up of a generator runs, or is reported if nothing waits for it", async () => {

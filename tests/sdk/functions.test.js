@@ -26,7 +26,11 @@ test("generated functions replay identically, lose no signal and repeat no step"
     for (let number = 0; number < SIGNALS; number++)
       instance.signal("number", number, { delayMs: pick(8) * 10 + pick(2) });
     if (pick(3) === 0) instance.cancel({ delayMs: pick(6) * 10 });
-    const result = await instance.result().catch((error) => assert.fail(`seed ${seed}: ${error.stack}`));
+    // A cancellation that comes while the return waits for a step ends the instance.
+    const result = await instance.result().catch((error) => {
+      assert.equal(error.state, "cancelled", `seed ${seed}: ${error.stack}`);
+      return instance.published.returned;
+    });
     assert.deepEqual(result.received, [0, 1, 2, 3], `seed ${seed}`);
     assert.equal(new Set(ran).size, ran.length, `seed ${seed}`);
     outcomes.add(result.outcome.endsWith("Error") ? result.outcome : "value");
@@ -197,9 +201,10 @@ test("a rejection that is awaited much later, or never, does not end the process
     const [late] = [fail(), fail(), Promise.reject(new Error("never awaited"))];
     await ctx.sleep(10);
     await ctx.run("wait", () => sleep(5));
-    return late.catch((error) => error.message);
+    ctx.publish("caught", await late.catch((error) => error.message));
   });
-  assert.equal(await instance.result(), "early");
+  await assert.rejects(instance.result(), { type: "StepError" });
+  assert.deepEqual(instance.published, { caught: "early" });
 });
 
 test("mistakes get clear errors", async (t) => {

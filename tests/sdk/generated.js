@@ -78,6 +78,8 @@ export function addGenerated(worker, onRun) {
     const { evaluate, signal, state } = interpreter(ctx, received, onRun);
     const outcome = await evaluate(generate(seeded(seed), 3)).catch(expected);
     for (let waits = 0; received.length < SIGNALS && waits < 200; waits++) await signal(200).catch(expected);
-    return { outcome, state: state(), received: received.sort() };
+    const result = { outcome, state: state(), received: received.sort() };
+    ctx.publish("returned", result);
+    return result;
   });
 }

@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import json
 
+import clusterd
 import pytest
 from clusterd.definitions import definition_of
 from clusterd.execution import Execution
@@ -15,6 +16,14 @@ def with_signals(workflow, *names):
     for position, name in enumerate(names, 1):
         instance.signal(name, f"{name}{position}", after=position)
     return instance.result(), instance.log
+
+
+def error_of(workflow):
+    try:
+        with_signals(workflow)
+    except clusterd.WorkflowError as error:
+        return str(error)
+    return ""
 
 
 def test_the_oldest_outcome_wins_a_race_and_the_other_signals_return():
@@ -76,18 +85,18 @@ async def branch(ctx, *names):
 
 def test_a_clean_up_that_the_end_cuts_off_is_reported():
     async def race(ctx):
-        await ctx.race(branch(ctx, "release"), ctx.sleep(1))
+        await ctx.race(branch(ctx, "release", "report"), ctx.sleep(1))
         return ctx.interrupted
 
     async def gather(ctx):
-        with contextlib.suppress(asyncio.CancelledError):
-            await asyncio.gather(branch(ctx, "a"), branch(ctx, "b", "c"))
+        await asyncio.gather(branch(ctx, "a"), branch(ctx, "b", "c"))
 
     result, log = with_signals(race)
-    assert result == ["use"] and "cut off the clean-up at release" in log
+    assert result == ["use"] and "release" not in log and "report did not run" in log
     instance = Simulation().start(gather)
     instance.cancel(after=1)
-    instance.result()
+    with pytest.raises(clusterd.WorkflowError, match="cancelled"):
+        instance.result()
     assert "cut off the clean-up at " in instance.log
 
 
@@ -193,20 +202,20 @@ def test_an_error_in_the_last_turn_is_reported(cancels):
         if cancels:
             task.cancel()
 
-    assert "ValueError: broken" in with_signals(workflow)[1]
+    assert "ValueError: broken" in (with_signals(workflow)[1] if cancels else error_of(workflow))
 
 
 @pytest.mark.parametrize("awaits", [False, True])
 @pytest.mark.parametrize("is_child", [False, True])
 @pytest.mark.parametrize("wrapper", ["gather", "shield", "race"])
-def test_an_error_that_is_passed_on_is_reported_unless_it_is_awaited(wrapper, is_child, awaits):
+def test_an_error_that_is_passed_on_fails_the_instance_unless_it_is_awaited(wrapper, is_child, awaits):
     async def workflow(ctx):
         wrap = ctx.race if wrapper == "race" else getattr(asyncio, wrapper)
         outer = wrap(ctx.start(broken, 1) if is_child else broken(ctx, 1))
         with contextlib.suppress(Exception):
             await (outer if awaits else ctx.sleep(5))
 
-    assert ("broken" in with_signals(workflow)[1]) != awaits
+    assert ("broken" in error_of(workflow)) != awaits
 
 
 @pytest.mark.parametrize("ending", ["awaited", "timeout", "return"])
@@ -216,7 +225,10 @@ def test_an_error_that_a_gather_collects_is_reported_only_if_it_is_never_deliver
         with contextlib.suppress(asyncio.TimeoutError):
             await (ctx.sleep(5) if ending == "return" else asyncio.wait_for(outer, 5 if ending == "timeout" else 20))
 
-    assert ("broken" in with_signals(workflow)[1]) == (ending != "awaited")
+    if ending == "return":
+        assert "broken" in error_of(workflow)
+    else:
+        assert ("broken" in with_signals(workflow)[1]) == (ending == "timeout")
 
 
 def test_after_a_gather_has_raised_only_errors_outside_the_history_are_reported():

@@ -209,7 +209,7 @@ def test_the_error_of_a_background_task_is_logged_at_once():
     assert instance.state == "running" and instance.log.count("KeyError: 'sku'") == 1
 
 
-def test_steps_that_nothing_awaits_are_reported():
+def test_a_step_that_a_task_reaches_after_the_end_is_reported():
     async def workflow(ctx):
         async def hold():
             try:
@@ -218,13 +218,9 @@ def test_steps_that_nothing_awaits_are_reported():
                 await ctx.run("release", int)
 
         asyncio.create_task(hold())
-        ctx.run("broken", lambda: 1 / 0, retries=0)
         await ctx.sleep(1)
-        ctx.run("forgotten", int)
 
-    log = outcome(workflow)[1]
-    for text in "nothing awaited broken", "without awaiting the step forgotten", "release did not run":
-        assert log.count(text) == 1
+    assert outcome(workflow)[1].count("release did not run") == 1
 
 
 def test_the_clean_up_of_an_abandoned_generator_runs():

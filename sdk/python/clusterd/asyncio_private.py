@@ -96,6 +96,11 @@ def is_relay(frame: FrameType, names: Sequence[str] = RELAYS) -> bool:
     return frame.f_code.co_name in names and frame.f_globals.get("__name__") == "asyncio.tasks"
 
 
+def has_lost_wait(frame: FrameType) -> bool:
+    """Whether this is a `wait` for the first of several futures, which removes its callbacks as it returns."""
+    return is_relay(frame, ("_wait",)) and frame.f_locals.get("return_when") != asyncio.ALL_COMPLETED
+
+
 def relayed_to(frame: FrameType) -> asyncio.Future[Any] | None:
     return frame.f_locals.get("outer")
 

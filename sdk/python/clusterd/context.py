@@ -18,7 +18,7 @@ from .attempt_context import function_variables
 from .calls import Call, current_call, running_call
 from .closures import Capture
 from .definitions import Arguments, Target, target_of
-from .loop import end_of, pass_on
+from .loop import dismiss, end_of, pass_on
 from .operations import Child, Pending, Wait, ask
 from .requests import Request
 from .roundtrip import to_checked_json
@@ -530,6 +530,7 @@ class Context:
 
         def decide(first: asyncio.Future[Any]) -> None:
             if losers:
+                dismiss(each for each in losers if each is not first)
                 self._execution.dismiss([each for each in losers if each is not first])
                 losers.clear()
             if winner.done():
@@ -622,8 +623,8 @@ class Context:
     def restart(self, *args: Any, **named: Any) -> Awaitable[NoReturn]:
         """Continues this instance from the start of the function, with these arguments and an empty journal.
 
-        Queued signals stay. Open operations, and children that are not detached, are cancelled. If the instance's
-        cancellation is waiting, that is raised instead.
+        Queued signals stay. Like a return, it waits for the open steps, and cancels the children that are not detached.
+        If the instance's cancellation is waiting, that is raised instead.
 
         Returns:
             Something to await, which never returns. Operations in `finally` blocks have no effect after this.

@@ -16,21 +16,23 @@ import hashlib
 import sys
 import traceback
 import weakref
-from typing import Any, Callable, Iterable, Iterator, Mapping, NamedTuple, Sequence
+from typing import Any, Callable, Iterator, Mapping, NamedTuple, Sequence
 
 from . import decoding, defaults, differences, failures, mistakes
 from .asyncio_private import running_loop
 from .calls import running_call
 from .cancellation import Cancellation
+from .closing import Closing, note_source
 from .comparison import Comparison, dropped_member
 from .context import Context
 from .definitions import Definition, has_json_form
-from .errors import Blocked, NondeterminismError, SignalTimeout, describe, leaves, storable
+from .errors import Blocked, NondeterminismError, describe, leaves, storable
 from .json_text import encode, encode_value
 from .logs import Log, current_log
-from .loop import HANDLED, Loop, Task, handling, is_unnoticed, nondeterminism, note_handling
+from .loop import HANDLED, Loop, Task, handling, nondeterminism, note_handling
 from .messages import checked_message
 from .middleware import around_workflow
+from .mismatches import label, line_of, waiting_line
 from .operations import Operation, Wait, encode_command
 from .records import ATOMS
 from .requests import Request
@@ -46,7 +48,6 @@ Entry = Mapping[str, Any]
 EFFECTS = ("run", "call", "start", "send", "ask")
 TRACED = ("start", "send", "ask")
 WARNINGS = 100
-FAILURES_KEPT = 100
 FAILED_AT = "_clusterd_failed_at"
 
 
@@ -57,34 +58,22 @@ class Command(NamedTuple):
     text: bytes
 
 
-def _line_of(frames: Iterable[Any]) -> str:
-    """Names the innermost frame that belongs to the user's code."""
-    for frame in reversed(list(frames)):
-        if frame.f_globals.get("__package__") not in (__package__, "asyncio", "contextlib"):
-            return f"{frame.f_code.co_filename}:{frame.f_lineno}"
-    return "an unknown line"
-
-
 def _is_optional(operation: Entry) -> bool:
     """Whether a replay may skip it."""
     return bool(operation["op"] == "changed" or (operation["op"], operation["name"]) == ("run", defaults.RUN_NAME))
 
 
-def _label(operation: Entry) -> str:
-    return str(operation["op"]) + ("" if operation["name"] == operation["op"] else f" \"{operation['name']}\"")
-
-
 class Execution:
     # Python keeps at most 30 attributes in an object itself, and the dictionary for more is large and slow.
     __slots__ = (
-        "definition", "instance", "loop", "commands", "open", "taken", "kept", "abandoned", "failed", "invoked",
+        "definition", "instance", "loop", "commands", "open", "taken", "kept", "abandoned", "stopped", "invoked",
         "after", "seq", "time_ms", "token", "log", "chunks", "written", "ended", "ending", "origin",
         "passed_traceparent", "on_traced_message", "on_recorded_end", "is_trial", "is_strict", "refuses_losses",
         "doubts", "notes", "misfit", "comparison", "cancelled", "interrupted",
         "may_start", "unconfirmed", "users", "schedule", "_recorded", "_optional", "first_deliveries", "_cancellation",
         "has_journal", "_cancel_comes", "_stopped_seq", "_moved_on", "_early", "_overtaken_at", "_rehearsal",
         "_stretch", "_first_ref", "next_ref", "_started_ms", "_settled", "_draws", "_last_draw", "_seed", "source",
-        "_changes", "_main", "_blocked", "_warned", "_finished", "_must_unwind", "__weakref__",
+        "_changes", "_main", "_blocked", "_warned", "_finished", "_must_unwind", "_closing", "__weakref__",
     )
 
     def __init__(self, definition: Definition, instance: int, journal: Sequence[Entry] = ()) -> None:
@@ -96,7 +85,7 @@ class Execution:
         self.taken: dict[int, Wait[Any]] = {}  # The waits with a signal that the function has not received.
         self.kept: dict[int, Any] = {}  # The results of runs, from their answer until their outcome.
         self.abandoned: list[Wait[Any]] = []  # Those of them that it has just cancelled.
-        self.failed: Sequence[Operation[Any]] = ()  # The latest failures that it may not have noticed.
+        self.stopped: set[int] = set()  # The refs of the children that it has asked to cancel.
         self.invoked: dict[str, Definition] = {}  # The functions that it has called or started.
         self.after = 0  # What the function did up to this outcome is recorded already.
         self.seq = 0
@@ -154,6 +143,7 @@ class Execution:
         self._warned: set[str] = set()
         self._finished = False  # The function itself has ended, in a new outcome.
         self._must_unwind = False
+        self._closing: Closing | None = None
 
     # For the driver
 
@@ -214,7 +204,7 @@ class Execution:
         if self._blocked:
             raise self._blocked
         if self.loop.error is not None:
-            self._fail(self.loop.error)
+            self.fail(self.loop.error)
 
     def _advance(self, outcome: Entry) -> None:
         begun = []
@@ -224,11 +214,16 @@ class Execution:
             begun = [each for each in self.open.values() if each.ref >= (self._overtaken_at or self.next_ref)]
             self.cancelled, self.may_start, self._cancel_comes = True, False, False
             self.interrupted += outcome.get("interrupted", [])
-            if self._main is not None:
+            if self._closing and self._main and self._main.done():
+                self.end("cancelled", {})
+            elif self._main is not None:
+                if self._closing:  # A restart gives way, so that the function can clean up.
+                    self._closing = None
+                    self._cancel_waits()
                 self._main.cancel()
         elif outcome["ref"] >= self.next_ref:
-            raise self._mismatch(self._recorded.get(outcome["ref"]), f"waits at {self._waiting_line()}")
-        elif outcome["ref"] in self.open:
+            raise self._mismatch(self._recorded.get(outcome["ref"]), f"waits at {waiting_line(self._main)}")
+        elif outcome["ref"] in self.open and not (self._closing and self.open[outcome["ref"]].op == "signal"):
             self._resolve(self.open.pop(outcome["ref"]), outcome)
         self.loop.run_until_idle()
         for operation in begun:
@@ -238,6 +233,8 @@ class Execution:
             if self.taken.pop((wait := self.abandoned.pop(0)).ref, None):
                 mistakes.warn_of_signal(self, wait.name)
                 self.reply(wait.request, {"error": "the workflow stopped waiting for it", "type": "NoReply"})
+        if self._closing and not self.ended and self._closing.is_due(self):
+            self._closing.end(self)
         self._report_tasks()
 
     def conclude(self) -> None:
@@ -245,9 +242,9 @@ class Execution:
         if self.has_journal:
             self._end_replay()
         if not self.ended and not self.open:
-            self._fail(NondeterminismError(
-                f"the function waits at {self._waiting_line()} for something that is not durable, and nothing can wake "
-                "it; await the operations of ctx, and do other work inside ctx.run"
+            self.fail(NondeterminismError(
+                f"the function waits at {waiting_line(self._main)} for something that is not durable, and nothing "
+                "can wake it; await the operations of ctx, and do other work inside ctx.run"
             ))
         if self.refuses_losses and (end := self.ending) and end["op"] == "fail" and self.seq <= self.after:
             raise Blocked("error", f"the function fails in its replay: {end['type']}: {end['error']}")
@@ -255,12 +252,12 @@ class Execution:
     def _end_replay(self) -> None:
         for recorded in self._recorded.values():
             if not _is_optional(recorded):
-                raise self._mismatch(recorded, self._ending() if self.ended else f"waits at {self._waiting_line()}")
+                raise self._mismatch(recorded, self._ending() if self.ended else f"waits at {waiting_line(self._main)}")
             self.next_ref = max(self.next_ref, recorded["ref"] + 1)
         self._recorded, self.has_journal = {}, False
         for operation in () if self.ended else self.open.values():
             if operation.recorded.get("cancelled"):
-                where = f"still waits for it at {self._waiting_line()}, although it was cancelled"
+                where = f"still waits for it at {waiting_line(self._main)}, although it was cancelled"
                 raise self._mismatch(operation.recorded, where)
 
     def sent(self, count: int) -> None:
@@ -350,7 +347,7 @@ class Execution:
         except Exception as error:
             if self._recorded or self.refuses_losses:
                 raise Blocked("error", f"cannot convert the recorded arguments: {error}") from error
-            self._fail(error)
+            self.fail(error)
             return
         context = contextvars.Context()
         context.run(decimal.setcontext, InitialDecimals())
@@ -365,14 +362,14 @@ class Execution:
                 value, text = self._encode_result(await around_workflow(self.definition.middleware, ctx, function))
             finally:
                 await self._close_generators()
-            self.end("return", {"value": value}, b'{"op":"return","value":%b}' % text)
+            self._finish("return", {"value": value}, b'{"op":"return","value":%b}' % text)
         except (Interrupted, GeneratorExit):
             pass
         except BaseException as error:
             if isinstance(error, asyncio.CancelledError) and self.cancelled:
                 self.end("cancelled", {})
             else:
-                self._fail(error)
+                self.fail(error)
 
     def _encode_result(self, result: Any) -> tuple[Any, bytes]:
         """Without an annotation it is for people or other programs, so a masked secret may be intended."""
@@ -392,7 +389,7 @@ class Execution:
                 self.warn(f"the generator {generator.__name__} was left unfinished, so its clean-up waited for the "
                           "end of the function; call its aclose(), or use contextlib.aclosing")
 
-    def _fail(self, error: BaseException) -> None:
+    def fail(self, error: BaseException) -> None:
         if self.ended:
             return
         # Failing cancels what is open anyway, and a retry can undo that.
@@ -412,18 +409,35 @@ class Execution:
         related = [error.__cause__ or error.__context__, *leaves(error)]
         return hasattr(error, HANDLED) or any(self._has_compensated(each, seen) for each in related)
 
+    def _finish(self, op: str, members: Mapping[str, Any], text: bytes = b"") -> None:
+        """Like `end`, but first settles what the function has begun."""
+        if not self.ended and not self._closing:
+            closing = Closing(self, op, members, text) if self.open or self.loop.unseen_errors() else None
+            if closing and (not closing.is_due(self) or self.loop.unseen_errors()):
+                self._closing = closing
+            else:
+                self.end(op, members, text)
+
     def end(self, op: str, members: Mapping[str, Any], text: bytes = b"") -> None:
         """`text` is the command, if the caller has encoded it."""
         if not self.ended:
             text = text or encode_value({"op": op, **members})
             self._finished = True
-            if self.open or self.failed:
-                mistakes.report_operations(self, op == "return")
-            if (self.open or self.taken) and op in ("return", "cancelled"):
+            if self.open:
+                mistakes.report_clean_ups(self)
+            if op == "restart":
+                self._cancel_waits()
+            elif (self.open or self.taken) and op != "fail":
                 self._release_signals()
             self.commands.append(Command(op, 0, self.seq, text))
             self.ending = {"op": op, **members}
             self._halt()
+
+    def _cancel_waits(self) -> None:
+        for operation in [each for each in self.open.values() if each.op == "signal"]:
+            operation.cancel()
+        for wait in reversed([each for each in self.taken.values() if not each.observed]):
+            wait.give_back()
 
     def _release_signals(self) -> None:
         """Tells the cluster which signals the function has never received, so that they can go to a new instance."""
@@ -477,20 +491,11 @@ class Execution:
                 return
         else:
             failure = outcome["error"]
-            if operation.op == "signal" and failure["cause"] == "timeout":
-                names = operation.name or " or ".join(operation.members["names"])
-                error = SignalTimeout(f"the signal {names} did not arrive in time")
-            elif operation.op == "ask" and failure["cause"] == "timeout":
-                error = SignalTimeout(f"the reply to {operation.name} did not arrive in time")
-            elif operation.op == "ask" and failure["cause"] in ("refused", "unanswered"):
-                error = failures.request_error(failure["cause"], failure)
-            else:
-                scope = self.definition.scope if operation.op == "run" else None
-                error = failures.step_error(operation.name, failure, scope)
-                if failure["cause"] == "timeout":
-                    self._note_interrupted(operation)
-            if not isinstance(error, SignalTimeout):
-                self.failed = [*filter(is_unnoticed, self.failed[-FAILURES_KEPT:]), operation]
+            error = failures.operation_error(operation, failure, self.definition.scope)
+            if failure["cause"] == "timeout":
+                self._note_interrupted(operation)
+            note_source(error, operation)
+            self.loop.note_failure(operation)
             setattr(error, FAILED_AT, self.seq)
         operation.set_exception(error)
 
@@ -544,9 +549,9 @@ class Execution:
             self.may_start = False
         if op == "signal":
             operation.members = members
-        if not self.ended:
+        if not self.ended and (not self._closing or op == "changed"):
             self._open(operation, text)
-        elif self._finished and op in EFFECTS:
+        elif (self._finished or self._closing) and op in EFFECTS:
             self.warn(f"{name} did not run, because the function had ended when a task or a `finally` block reached it")
         return operation
 
@@ -563,7 +568,7 @@ class Execution:
             drawn = b'"draws":%d,' % draws if draws else b""
             self.commands.append(Command(op, ref, self.seq, b'{"ref":%d,%b%b' % (ref, drawn, text[1:])))
         elif (operation.recorded["op"], operation.recorded["name"]) != (op, name):
-            self._differ(operation.recorded, f"issued {_label({'op': op, 'name': name})}")
+            self._differ(operation.recorded, f"issued {label({'op': op, 'name': name})}")
         elif self.comparison and (difference := self.comparison.difference(operation.recorded, text, draws)):
             self._differ(operation.recorded, difference)
         self.next_ref += 1
@@ -612,11 +617,7 @@ class Execution:
         self.check_caller()
         if not self.ended and not self._cancel_comes:
             encode_value(arguments)
-            for operation in [each for each in self.open.values() if each.op == "signal"]:
-                operation.cancel()
-            for wait in reversed([each for each in self.taken.values() if not each.observed]):
-                wait.give_back()
-            self.end("restart", {"args": arguments})
+            self._finish("restart", {"args": arguments})
         return self.loop.create_future()
 
     def _position_of_change(self, name: str) -> int:
@@ -656,7 +657,7 @@ class Execution:
     # Messages
 
     def _differ(self, recorded: Entry, instead: str) -> None:
-        line = _line_of(reversed([frame for frame, _ in traceback.walk_stack(sys._getframe())]))
+        line = line_of(reversed([frame for frame, _ in traceback.walk_stack(sys._getframe())]))
         self._blocked = self._mismatch(recorded, f"{instead} at {line}")
         self._halt()
 
@@ -665,21 +666,13 @@ class Execution:
             return Blocked("mismatch", f"the journal has the outcome of an unknown operation; the function {instead}")
         position = recorded["ref"] - self._first_ref + 1
         instead += self.misfit and f"; before that, {self.misfit}"
-        return Blocked("mismatch", f"operation {position} is {_label(recorded)}, but the function {instead}")
+        return Blocked("mismatch", f"operation {position} is {label(recorded)}, but the function {instead}")
 
     def _ending(self) -> str:
         code = getattr(self.definition.function, "__code__", None)
         last = self.ending or {"op": ""}
         how = f"raised {last['type']}: {last['error']}" if last["op"] == "fail" else "ended"
         return (f"at {code.co_filename}:{code.co_firstlineno} " if code else "") + f"did not issue it, and {how}"
-
-    def _waiting_line(self) -> str:
-        frames = []
-        coroutine: Any = self._main and self._main.get_coro()
-        while getattr(coroutine, "cr_frame", None):
-            frames.append(coroutine.cr_frame)
-            coroutine = coroutine.cr_await
-        return _line_of(frames)
 
 
 def replay(definition: Definition, instance: int, journal: list[Entry], after: int) -> tuple[Execution, list[Entry]]:

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import contextlib
-from typing import Any, Mapping
+from typing import TYPE_CHECKING, Any, Mapping
 
-from .errors import RequestError, StepError, WorkflowError, message_of, storable
+from .errors import RequestError, SignalTimeout, StepError, WorkflowError, message_of, storable
 from .json_text import encode_value
 from .logs import warn
 from .masking import mask_json
 from .roundtrip import to_checked_json, to_checked_tags
 from .values import from_json, from_tagged
+
+if TYPE_CHECKING:
+    from .operations import Operation
 
 MEMBER_BYTES = 16 << 10
 CAUSES = 8
@@ -54,6 +57,18 @@ def members_of(error: BaseException, scope: Scope | None = None) -> dict[str, An
         last["caused_by"] = described
         last = described
     return members
+
+
+def operation_error(operation: Operation[Any], failure: Mapping[str, Any], scope: Scope) -> Exception:
+    """Returns what a failed operation raises in its function."""
+    if operation.op == "signal" and failure["cause"] == "timeout":
+        names = operation.name or " or ".join(operation.members["names"])
+        return SignalTimeout(f"the signal {names} did not arrive in time")
+    if operation.op == "ask" and failure["cause"] == "timeout":
+        return SignalTimeout(f"the reply to {operation.name} did not arrive in time")
+    if operation.op == "ask" and failure["cause"] in ("refused", "unanswered"):
+        return request_error(failure["cause"], failure)
+    return step_error(operation.name, failure, scope if operation.op == "run" else None)
 
 
 def request_error(state: str, error: Mapping[str, Any], instance: int | None = None) -> RequestError:

@@ -14,7 +14,7 @@ import itertools
 import math
 import sys
 import weakref
-from typing import Any, Callable, NoReturn, Protocol, TypeVar
+from typing import Any, Callable, Iterable, NoReturn, Protocol, TypeVar
 
 from . import asyncio_private
 from .errors import NondeterminismError, StepError, WorkflowError
@@ -25,6 +25,7 @@ T = TypeVar("T")
 
 DROP_ROUNDS = 20
 CONTEXT_DEPTH = 20
+PRUNE_AT_LEAST = 16
 HANDLED = "_clusterd_handled"
 
 _ends = itertools.count()
@@ -85,11 +86,24 @@ def pass_on(future: Any, outer: asyncio.Future[Any] | None) -> BaseException | N
     is_recorded = isinstance(error, (StepError, WorkflowError))
     if outer is not None and (not outer.done() or (is_recorded and _has_failed(outer))):
         future.outers += (outer,)
+    elif outer is not None and _has_failed(outer):
+        future.dismissed = True
     return error
 
 
 def is_unnoticed(future: Any) -> bool:
     return asyncio_private.has_unretrieved_exception(future) and all(map(is_unnoticed, getattr(future, "outers", ())))
+
+
+def _is_unseen(future: Any) -> bool:
+    """Like `is_unnoticed`, but the function must also still want the outcome."""
+    is_wanted = asyncio_private.has_unretrieved_exception(future) and not getattr(future, "dismissed", False)
+    return is_wanted and all(map(_is_unseen, getattr(future, "outers", ())))
+
+
+def dismiss(losers: Iterable[Any]) -> None:
+    for each in losers:
+        each.dismissed = True
 
 
 class Future(asyncio.Future[T]):
@@ -99,6 +113,7 @@ class Future(asyncio.Future[T]):
     """
 
     outers: tuple[asyncio.Future[Any], ...] = ()
+    dismissed = False  # It was cancelled or has lost a race, so its error does not fail the instance.
     _age: int
     _end = math.inf
 
@@ -116,7 +131,13 @@ class Future(asyncio.Future[T]):
         return super().exception()
 
     def cancel(self, msg: Any = None) -> bool:
+        self.dismissed = True
         return not asyncio.Future.done(self) and super().cancel(msg)
+
+    def remove_done_callback(self, callback: Any, /) -> int:
+        if not asyncio.Future.done(self) and asyncio_private.has_lost_wait(sys._getframe(1)):
+            self.dismissed = True
+        return super().remove_done_callback(callback)
 
     def set_result(self, result: T) -> None:
         super().set_result(result)
@@ -182,6 +203,8 @@ class Loop(BareLoop):
         self._timers = timers
         self._tasks: dict[asyncio.Task[Any], None] = {}
         self._failed: list[asyncio.Task[Any]] = []
+        self._failures: list[asyncio.Future[Any]] = []  # The operations and tasks whose errors may be unseen.
+        self._prune_at = PRUNE_AT_LEAST
         # The failed tasks of each awaited gather(..., return_exceptions=True) that still waits for others.
         self._collected: dict[asyncio.Future[Any], list[asyncio.Task[Any]]] = {}
         # Holding them keeps the garbage collector from closing one at a time that a replay could not repeat.
@@ -217,6 +240,7 @@ class Loop(BareLoop):
         if not all(map(Task.done, self._tasks)) or any(each.ag_frame for each in self._generators):
             return False
         self._tasks.clear()
+        self._failures.clear()
         self._ready.clear()
         return True
 
@@ -288,8 +312,22 @@ class Loop(BareLoop):
         task._end = next(_ends)
         if is_unnoticed(task):
             self._failed.append(task)
+            self.note_failure(task)
         else:
             task.gather_callback = None  # It is part of a reference cycle.
+
+    def note_failure(self, future: asyncio.Future[Any]) -> None:
+        if len(self._failures) >= self._prune_at:
+            self._failures = list(filter(_is_unseen, self._failures))
+            self._prune_at = 2 * len(self._failures) + PRUNE_AT_LEAST
+        self._failures.append(future)
+
+    def unseen_errors(self) -> list[BaseException]:
+        """Returns the errors of the operations and tasks that the function has neither read nor given up."""
+        if not self._failures and len(self._tasks) < 2:
+            return []
+        unseen = filter(_is_unseen, [*self._failures, *self._tasks])  # A task stays there until its callbacks have run.
+        return [error for future in unseen if isinstance(error := asyncio_private.peek_exception(future), Exception)]
 
     def unnoticed_errors(self) -> list[BaseException]:
         """Returns the exceptions of the tasks that have failed since the last call, and that nobody has awaited."""
@@ -309,7 +347,7 @@ class Loop(BareLoop):
             tasks = self._collected.pop(outer)
             if not outer.done() or asyncio_private.peek_exception(outer):  # It will never return their errors.
                 lost += filter(asyncio_private.has_unretrieved_exception, tasks)
-        return [error for task in lost if (error := task.exception())]
+        return [error for task in lost if (error := asyncio_private.peek_exception(task))]
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
         """The garbage collector reports exceptions that nobody retrieved, at any time, so those must have no effect."""

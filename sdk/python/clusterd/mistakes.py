@@ -4,9 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from .asyncio_private import may_be_awaited
-from .loop import is_unnoticed
-
 if TYPE_CHECKING:
     from .execution import Execution
 
@@ -16,12 +13,8 @@ def warn_of_signal(execution: Execution, name: str) -> None:
                    "longer queued; keep the wait and read its result, or give ctx.race the wait itself")
 
 
-def report_operations(execution: Execution, returns: bool) -> None:
-    for operation in filter(is_unnoticed, execution.failed):
-        execution.warn(f"nothing awaited {operation.name}, and {operation.exception()}")
+def report_clean_ups(execution: Execution) -> None:
     for operation in execution.open.values():
         if operation.cleans_up:
             execution.warn(f"the end of the function cut off the clean-up at {operation.name}; await a cancelled task "
                            "before the end, as TaskGroup, wait_for and gather(..., return_exceptions=True) do")
-        elif returns and operation.op in ("run", "call") and not may_be_awaited(operation):
-            execution.warn(f"the function ended without awaiting the step {operation.name}, which is cancelled")

@@ -187,6 +187,7 @@ class Child(Pending[T]):
 
     def stop(self) -> Pending[None]:
         """Cancels the child, even a detached one. Awaiting the child then waits until it has compensated."""
+        self._execution.stopped.add(self.ref)
         return self._execution.issue("stop", "stop", {"child": self.ref})  # type: ignore[return-value]
 
     def id(self) -> Pending[int]:

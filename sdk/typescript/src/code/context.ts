@@ -94,6 +94,7 @@ interface IssueOptions {
   run?: Run;
   /** The id of the instance that it asks, if that is known. */
   instance?: number;
+  isDetached?: boolean;
 }
 
 /**
@@ -165,7 +166,7 @@ export class Context<Args = object> {
     op: string,
     name: string,
     members: string,
-    { convert = unpack, run, instance }: IssueOptions = {},
+    { convert = unpack, run, instance, isDetached }: IssueOptions = {},
   ): Issued<T> {
     const execution = this.#durable;
     let settle!: (value: unknown) => void;
@@ -177,10 +178,13 @@ export class Context<Args = object> {
       if (op === "run" && outcome.isPlain) return settle(outcome.value);
       settle(WITHOUT_RESULT.includes(op) ? undefined : convert(outcome.value, outcome));
     };
-    const ref = execution.issue({ op, name, resolve, reject, instance }, members, run);
+    const ref = execution.issue({ op, name, resolve, reject, instance, isDetached }, members, run);
     operation[REF] = ref;
     operation.execution = execution;
-    (operation as unknown as Issued<T>).cancel = cancelling(() => this.#durable.cancel(ref, `${name} was cancelled`));
+    (operation as unknown as Issued<T>).cancel = cancelling(() => {
+      if (!this.#durable.isOpen(ref)) execution.failures.dismissed.add(ref);
+      execution.cancel(ref, `${name} was cancelled`);
+    });
     return operation as unknown as Issued<T>;
   }
 
@@ -255,9 +259,9 @@ export class Context<Args = object> {
   start(workflow: string | Workflow<never>, args: unknown = {}, options: ChildOptions = {}): Child<unknown> {
     const name = nameOf(workflow);
     const members = `,"name":${encodeName(name)},"args":${encodeArguments(args)}${childMembers(options)}`;
-    const operation = this.#issue("start", name, members);
+    const operation = this.#issue("start", name, members, { isDetached: options.detached });
     const child = member("child", operation[REF]);
-    const stop = () => this.#issue<void>("stop", "stop", child);
+    const stop = () => (this.#durable.failures.dismissed.add(operation[REF]), this.#issue<void>("stop", "stop", child));
     const methods = {
       stop,
       cancel: () => void stop().catch(() => {}), // The child's own outcome tells if it could not be started.
@@ -484,6 +488,7 @@ export class Context<Args = object> {
 
   /**
    * Runs the function again in the same instance, with new arguments and an empty journal. Queued signals stay.
+   * Like a return, it waits for the open steps.
    * @returns A promise that never settles, so `finally` blocks do not run. Write `return ctx.restart(args)`.
    * @throws CancelledError instead of restarting, if a cancellation has been waiting for a run.
    */

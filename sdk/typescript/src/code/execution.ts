@@ -8,27 +8,19 @@ import { CancelledError, ClusterdError, describe, errorClock, StepError, wasCrea
 import { leavesBodyAlone, RECEIVED, through } from "../middleware.js";
 import { Outbox } from "../outbox.js";
 import { pack, packExact, sendableText, unpack, unpackExact } from "../values.js";
-import { lostMember, NO_OUTPUT, renamedMember, type Comparison } from "./comparison.js";
+import { noteDifferences, noteRenamed, reportChange } from "./changes.js";
+import { renamedMember, type Comparison } from "./comparison.js";
 import { Context } from "./context.js";
 import { outline } from "./defaults.js";
-import { findDifferences, type Difference } from "./differences.js";
 import { Draws } from "./draws.js";
+import { Failures, holdsEnd } from "./failures.js";
 import type { Journal, Outcome, Recorded, Success } from "./journal.js";
 import { ancestry, errorOf, holdBack, isMessage, isOptional, isStep, label, sourceLine } from "./operations.js";
 import type { Command, Issue, Open, Origin } from "./operations.js";
-import { Rejections } from "./rejections.js";
 import type { Run } from "./run.js";
 import { currentPlayer, takeTurns } from "./turns.js";
-import {
-  addNewMembers,
-  DEFAULTS,
-  fieldsOf,
-  fromPart,
-  isUnchanged,
-  pathsRead,
-  toPart,
-  type Verdict,
-} from "./verdicts.js";
+import { addNewMembers, DEFAULTS, fieldsOf, fromPart, isUnchanged, pathsRead, toPart } from "./verdicts.js";
+import type { Verdict } from "./verdicts.js";
 
 const WARNINGS_MAX = 100;
 const COMMANDS_MAX = 200_000; // Twice the operations of a journal, so only an endless loop gets here.
@@ -83,7 +75,7 @@ export class Execution {
   #defaultRefs?: Set<number>;
   #issues?: Map<number, Issue>;
   #warnings?: Set<string>;
-  #rejections?: Rejections;
+  #failures?: Failures;
   #hasNewDefaults = false;
   #releaseBody?: () => void;
   #cancelComes = false;
@@ -91,8 +83,9 @@ export class Execution {
   #heldBy?: Map<Scope, (() => void)[]>; // The shields that hold back the instance's cancellation, and who waits for each.
   #shields = 0; // The number of shields whose functions are running.
   #endLater?: () => void; // Ends a function that has returned or thrown, and waits only for its shields.
+  #closing?: { awaited: number[]; end: () => void; reject?: (error: unknown) => void }; // An end that waits for steps.
+  #endsFrom?: number; // The position of a return or restart among the commands, until unseen failures are ruled out.
   #stopRestart?: (error: unknown) => void;
-  #outcomes: readonly Outcome[] = []; // Those that are being delivered.
   #answered = 0;
   #firstRef = 0;
   #nextRef = 0;
@@ -147,10 +140,12 @@ export class Execution {
         return true;
       }
       if (this.#endLater && (this.#shields === 0 || this.#open.size === 0) && !this.#strayed) {
-        this.#endLater();
-        this.#unwind();
+        const end = this.#endLater;
+        this.#endLater = undefined;
+        end();
         return true;
       }
+      if (this.#closing && !this.#strayed && this.#closeIfDue()) return true;
       if (this.#strayed) this.#fail(this.#strayed);
       else if (this.position > 0 && this.#open.size === 0 && !this.#stopRestart)
         this.#fail(new ClusterdError(NOT_DURABLE), false);
@@ -158,15 +153,14 @@ export class Execution {
       try {
         this.#receive(outcome);
       } catch (error) {
-        this.#block("error", describe(error).message); // A value cannot be rebuilt.
+        this.block("error", describe(error).message); // A value cannot be rebuilt.
       }
       return true;
     };
-    this.#outcomes = outcomes;
     takeTurns(this, resume, () => {
-      this.#outcomes = [];
-      if (this.over) this.#rejections?.reportFailures();
-      done();
+      if (this.#endsFrom !== undefined) this.#failIfUnseen(this.#endsFrom);
+      if (!this.ending || this.#open.size === 0) return done();
+      takeTurns(this, () => this.#unwind(), done);
     });
   }
 
@@ -217,7 +211,7 @@ export class Execution {
     // The replay has removed the verdict of each signal that it has validated.
     for (const { seq, value } of this.#verdicts?.values() ?? [])
       if (seq <= this.position && (Object(value) as Verdict).error !== undefined)
-        this.#noteDifferences("a signal", [{ text: IGNORED, fails: true }]);
+        noteDifferences(this, "a signal", [{ text: IGNORED, fails: true }]);
     this.#recorded = this.#settledRefs = undefined;
   }
 
@@ -230,13 +224,13 @@ export class Execution {
     return !this.over && this.#open.has(ref);
   }
 
-  #block(reason: NonNullable<Execution["blocked"]>["reason"], message: string): void {
+  block(reason: NonNullable<Execution["blocked"]>["reason"], message: string): void {
     this.blocked ??= { reason, message };
     this.over = true;
   }
 
   stall(message: string): void {
-    this.#block("stalled", message);
+    this.block("stalled", message);
     this.onStall?.(message);
   }
 
@@ -247,7 +241,7 @@ export class Execution {
 
   #differ(ref: number, code: string, more = ""): void {
     const recorded = this.#recorded?.get(ref);
-    this.#block(
+    this.block(
       "mismatch",
       `operation ${ref - this.#firstRef + 1} of ${this.workflow} (ref ${ref}) is ` +
         `${recorded ? label(recorded) : "recorded"} in the journal${more}, but the code ${code}`,
@@ -271,8 +265,10 @@ export class Execution {
       void this.#context.runInAsyncScope(() => scopes.run({ player: this }, () => this.#main(args)));
     } else if (outcome.type === "cancel") {
       this.#cancelled = true;
-      this.#stopRestart?.(new CancelledError("the workflow was cancelled"));
-      this.#stopRestart = undefined;
+      const [closing, reject] = [this.#closing, this.#stopRestart ?? this.#closing?.reject];
+      this.#stopRestart = this.#closing = undefined;
+      reject?.(new CancelledError("the workflow was cancelled"));
+      if (closing && !reject) return this.#endCancelled();
       for (const name of outcome.interrupted ?? []) this.interrupted.push(name);
       for (const [ref, { op, name, position, branch }] of [...this.#open]) {
         const shield = holdBack(ancestry(branch), "the workflow was cancelled");
@@ -289,6 +285,7 @@ export class Execution {
       }
     } else {
       const open = this.#open.get(outcome.ref);
+      if (this.#closing && open?.op === "signal") return; // The end returns its signal to the queue.
       this.#open.delete(outcome.ref);
       this.kept?.delete(outcome.ref);
       if (open && isStep(open) && outcome.type === "failure" && outcome.error.cause === "timeout")
@@ -298,7 +295,7 @@ export class Execution {
           middleware[RECEIVED]?.(this, outcome.name ?? open.name, outcome.traceparent);
       if (outcome.ref >= this.#nextRef) this.#differ(outcome.ref, this.#state());
       else if (outcome.type === "result") open?.resolve(outcome);
-      else open?.reject(errorOf(open, outcome.error));
+      else open?.reject(this.failures.of(outcome.ref, open, errorOf(open, outcome.error)));
     }
   }
 
@@ -318,34 +315,62 @@ export class Execution {
       const result = await through(middleware, "workflow", ctx, schema ? checked : () => body(ctx, args as never));
       if (!this.#isAlive()) return;
       const value = pack(result, "the workflow's result", this.warn);
-      end = () => this.#end(`{"op":"return","value":${value}}`, "returns", { state: "completed" });
+      end = () => this.#close(() => this.#end(`{"op":"return","value":${value}}`, "returns", { state: "completed" }));
     } catch (error) {
       if (!this.#isAlive()) return;
       const isCancelled = this.#cancelled && error instanceof CancelledError;
-      end = () =>
-        isCancelled ? this.#end('{"op":"cancelled"}', "ends as cancelled", { state: "cancelled" }) : this.#fail(error);
+      end = () => (isCancelled ? this.#endCancelled() : this.#fail(error));
     }
     // After a cancellation, another branch may be about to enter a shield in this turn.
     if (this.#shields > 0 || this.#cancelled) return void (this.#endLater = end);
     end();
-    this.#unwind();
   }
 
   /** Lets the tasks that the function leaves behind reach their clean-up, so that its steps are reported. */
-  #unwind(): void {
-    for (const open of this.#open.values()) open.reject(new CancelledError("the function has ended"));
+  #unwind(): boolean {
+    const left = [...this.#open.values()];
+    this.#open.clear();
+    for (const open of left) open.reject(new CancelledError("the function has ended"));
+    return left.length > 0;
   }
 
-  /** Warns of the starts and sends whose failure comes too late for the function. The cluster refuses one at once. */
-  #reportUnseen(): void {
-    const report = (ref: number | undefined, state: string) => {
-      const open = this.#open.get(ref ?? 0);
-      if (open?.op === "start" || open?.op === "send")
-        this.warn(`the function ended without waiting for ${label(open)}, which ${state}`);
-    };
-    for (const outcome of this.#outcomes)
-      if (outcome.type === "failure") report(outcome.ref, `has failed: ${outcome.error.message}`);
-    for (const { ref } of this.commands) report(ref, "may have failed; await a send, or the id() of a child");
+  /** Returns or restarts when the open steps and sends have ended. Meanwhile no operation begins, and no signal arrives. */
+  #close(end: () => void, reject?: (error: unknown) => void): void {
+    if (this.#closing) return void (this.#closing.reject = undefined); // It returns without awaiting its restart.
+    const awaited: number[] = [];
+    if (this.#open.size > 0 || this.#failures) {
+      for (const [ref, check] of this.failures.checks(this.#open)) this.issue(check, `,"child":${ref}`);
+      // The journal of a fork has the steps that its origin's end has cancelled.
+      for (const [ref, open] of this.#open)
+        if (holdsEnd(open) && !this.#recorded?.get(ref)?.cancelled) awaited.push(ref);
+    }
+    this.#closing = { awaited, end, reject };
+    this.#closeIfDue();
+  }
+
+  #closeIfDue(): boolean {
+    const { awaited, end } = this.#closing!;
+    while (awaited.length > 0 && !this.#open.has(awaited.at(-1)!)) awaited.pop();
+    if (awaited.length > 0 || this.over) return false;
+    this.#endsFrom = this.commands.length;
+    end();
+    return true;
+  }
+
+  /** The runtime reports unhandled rejections only after the turns, so this may take back the commands of the end. */
+  #failIfUnseen(endsFrom: number): void {
+    this.#endsFrom = undefined;
+    if (!this.#failures || this.blocked) return;
+    const { errors, sends } = this.#failures.unseen();
+    // The cluster reports the signals of these sends as unhandled.
+    this.commands.splice(endsFrom, 0, ...sends.map((ref) => ({ text: `{"op":"cancel","ref":${ref}}` })));
+    if (errors.length === 0) return;
+    [this.commands.length, this.over] = [endsFrom, false];
+    this.#fail(errors[0]);
+  }
+
+  #endCancelled(): void {
+    this.#end('{"op":"cancelled"}', "ends as cancelled", { state: "cancelled" });
   }
 
   #end(text: string, description: string, ending?: Execution["ending"], extras?: string): void {
@@ -357,7 +382,6 @@ export class Execution {
       if (isStep(open))
         this.warn(`the function ended without waiting for the step ${open.name}, which is therefore cancelled`);
     }
-    this.#reportUnseen();
     this.over = true;
     this.#endedBy = description;
     this.ending = ending;
@@ -391,7 +415,7 @@ export class Execution {
     const recorded = isAlive ? this.#verdicts?.get(of) : undefined;
     const isStrict = strict || (this.doubts && of === "start");
     const mustFit = this.trial ? (Object(recorded?.value) as Verdict).error === undefined : isStrict && !recorded;
-    if (failure && isAlive && mustFit) this.#block("error", describe(failure.error).message);
+    if (failure && isAlive && mustFit) this.block("error", describe(failure.error).message);
     let paths: Set<string> | undefined;
     const probe = (without?: string) => scopes.run({ player: this, isProbe: true }, pathsRead, schema, given, without);
     const read = () => (paths ??= probe());
@@ -408,7 +432,7 @@ export class Execution {
       const isNew = isAlive && !this.#replaying;
       const renamed = isAlive ? renamedMember(given, output, given, this.trial ? undefined : read) : undefined;
       if (renamed && this.doubts) this.doubts.push(`the schema of ${what} ${renamed}`);
-      else this.#noteRenamed(what, renamed);
+      else noteRenamed(this, what, renamed);
       if (!failure && (isNew || (isAlive && !isUnchanged(given, output)))) accepted(output);
       if (!failure) return output as T;
       const { error } = failure;
@@ -423,40 +447,15 @@ export class Execution {
       const kept = verdict.output ? fromPart(verdict.output, output) : outline(given);
       if (isUnchanged(kept, output)) return kept as T;
       const hasOtherFields = verdict.fields !== fields();
-      const result = failure ? { issues } : { output };
-      const differences = findDifferences(given, kept, result, hasOtherFields, read, (path) => probe(path).has(path));
-      if (!hasOtherFields) return (this.#noteDifferences(what, differences), kept as T);
-      const lost = this.trial ? lostMember(given, kept, output) : undefined;
-      const renamed = renamedMember(given, failure ? NO_OUTPUT : output, kept, read);
-      if (lost) this.#block("error", `the schema of ${what} no longer has the recorded field ${lost.slice(1)}`);
-      else if (renamed) this.#noteRenamed(what, renamed);
-      else this.#noteDifferences(what, differences);
-      if (failure) {
-        const text = `new fields may be missing, because the schema now finds ${describe(failure.error).message}`;
-        if (!renamed && differences.length === 0) this.notes?.push(text);
-        this.warn(text, false);
-      } else if (addNewMembers(kept, output)) {
+      reportChange(this, { what, given, kept, output, issues, failure, read, probe }, hasOtherFields);
+      if (hasOtherFields && !failure && addNewMembers(kept, output)) {
         this.#hasNewFields = true;
         accepted(kept);
       }
       return kept as T;
     } catch (error) {
-      if (error instanceof ConversionError) this.#block("error", error.message);
+      if (error instanceof ConversionError) this.block("error", error.message);
       throw error;
-    }
-  }
-
-  #noteRenamed(what: string, renamed: string | undefined): void {
-    if (renamed && (this.trial || this.doubts)) this.#block("error", `the schema of ${what} ${renamed}`);
-    else if (renamed) this.warn(`the schema of ${what} ${renamed}`, false);
-  }
-
-  #noteDifferences(what: string, differences: Difference[]): void {
-    for (const { text, fails } of differences) {
-      const message = `the schema of ${what} ${text}`;
-      if (fails && (this.notes || this.trial)) return void this.#block("error", message);
-      this.notes?.push(message);
-      this.warn(message, false);
     }
   }
 
@@ -497,14 +496,18 @@ export class Execution {
   };
 
   noteRejection(promise: Promise<unknown>, error: unknown): void {
-    (this.#rejections ??= new Rejections(this.warn)).note(promise, error);
+    this.failures.note(promise, error);
+  }
+
+  get failures(): Failures {
+    return (this.#failures ??= new Failures(this.warn));
   }
 
   #fail(thrown: unknown, hasStack = true): void {
     const { type, message, traceback, extras } = describe(thrown);
     const error = thrown instanceof StepError ? sendableText(thrown.summary, 4000) : message;
     if ((this.trial || this.doubts) && this.#replaying)
-      return this.#block("error", `the function throws ${type}: ${error}`);
+      return this.block("error", `the function throws ${type}: ${error}`);
     const compensated = wasCreatedBefore(thrown, this.#issued);
     const command = { op: "fail", error, type, traceback: hasStack ? traceback : "", settled: this.#settled };
     this.#end(
@@ -563,14 +566,15 @@ export class Execution {
    */
   issue(open: Omit<Open, "branch" | "run" | "position">, members: string, run?: Run): number {
     const [branch, position] = [scopes.getStore(), this.position];
-    const hasEnded = this.#endedBy || (this.#endLater && !ancestry(branch).some((one) => one.isShield));
+    const hasEnded =
+      this.#endedBy || this.#closing || (this.#endLater && !ancestry(branch).some((one) => one.isShield));
     if (hasEnded && (isStep(open) || isMessage(open)) && currentPlayer() === this)
       this.warn(
         `the step ${open.name} does not run, because the function has already ended; await the task that calls it`,
       );
     if (!this.#mayAct() || hasEnded) return 0;
     if (this.#recorded) this.#skipChanges();
-    const { op, name, instance, resolve, reject } = open;
+    const { op, name, instance, isDetached, resolve, reject } = open;
     const ref = this.#nextRef++;
     const recorded = this.#recorded?.get(ref);
     const draws = this.#draws.takeLast();
@@ -580,7 +584,7 @@ export class Execution {
       this.#differ(ref, `${difference} ${sourceLine()}`);
       return 0;
     }
-    this.#open.set(ref, { op, name, instance, resolve, reject, run, branch, position });
+    this.#open.set(ref, { op, name, instance, isDetached, resolve, reject, run, branch, position });
     this.#issues?.set(ref, { op, name, position, isCancelled: false });
     this.#settled = Math.ceil(this.position);
     errorClock.now = ++this.#issued;
@@ -673,12 +677,9 @@ export class Execution {
 
   /** Calls `reject` instead if a result has overtaken a cancellation, which the function is about to get. */
   restart(args: string, reject: (error: unknown) => void): void {
-    if (!this.#mayAct() || this.#endLater) return;
+    if (!this.#mayAct() || this.#endLater || this.#closing) return;
     if (this.#cancelHasWaited && !this.#cancelled) return void (this.#stopRestart = reject);
-    // A signal that a wait has taken goes to the front of its queue, so the last one goes back first.
-    for (const [ref, { op }] of [...this.#open].reverse())
-      if (op === "signal") this.cancel(ref, "the workflow restarts");
-    this.#end(`{"op":"restart","args":${args}}`, "restarts");
+    this.#close(() => this.#end(`{"op":"restart","args":${args}}`, "restarts"), reject);
   }
 
   /** 32 random bytes. */

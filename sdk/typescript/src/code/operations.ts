@@ -43,6 +43,8 @@ export interface Open {
   run: Run | undefined;
   /** The id of the instance that it asks, if that is known. */
   instance: number | undefined;
+  /** Set for a start whose child goes on without its parent. */
+  isDetached: boolean | undefined;
   resolve: (outcome: Success) => void;
   reject: (error: unknown) => void;
 }

@@ -1,0 +1,27 @@
+"""Names operations and source lines for the messages of a function that cannot continue."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Any, Iterable, Mapping
+
+
+def line_of(frames: Iterable[Any]) -> str:
+    """Names the innermost frame that belongs to the user's code."""
+    for frame in reversed(list(frames)):
+        if frame.f_globals.get("__package__") not in (__package__, "asyncio", "contextlib"):
+            return f"{frame.f_code.co_filename}:{frame.f_lineno}"
+    return "an unknown line"
+
+
+def label(operation: Mapping[str, Any]) -> str:
+    return str(operation["op"]) + ("" if operation["name"] == operation["op"] else f" \"{operation['name']}\"")
+
+
+def waiting_line(task: asyncio.Task[Any] | None) -> str:
+    frames = []
+    coroutine: Any = task and task.get_coro()
+    while getattr(coroutine, "cr_frame", None):
+        frames.append(coroutine.cr_frame)
+        coroutine = coroutine.cr_await
+    return line_of(frames)
