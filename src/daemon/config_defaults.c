@@ -32,6 +32,7 @@ void config_defaults(struct config *config)
 		.image_timeout = 30000,
 		.file_max = 64LL << 30,
 		.task_processes = 4096,
+		.protect_disk = true,
 		.log_tail = 100000,
 		.backup_count = 3,
 		.backup_every = 21600000,

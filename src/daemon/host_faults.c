@@ -83,7 +83,8 @@ void host_review_faults(struct host *host)
 	if (host->other_disks == NULL) {
 		char *volumes = volume_directory_of(host->config);
 		host->other_disks = other_disks_create(host->config->data_dir, volumes);
-		host->disk_users = disk_users_create(host->config, volumes, host->executor, host->allocations);
+		host->disk_users = disk_users_create(host->config, volumes, host->executor, host->allocations,
+		                                     host->holds);
 		mem_free(volumes);
 	}
 	host->disks = other_disks_review(host->other_disks, loop_now(host->loop));

@@ -56,6 +56,7 @@ struct host {
 	struct log_forwarder *forwarder; /* NULL: logs are not forwarded */
 	struct local_backups *backups;   /* NULL on an agent */
 	struct file_keeper *file_keeper;
+	struct hold_review *holds;
 	struct guests *guests;
 	struct reader *reader;
 	struct snapshots *snapshots;

@@ -84,6 +84,8 @@ static int open_step_services(struct host *host, struct error *error)
 {
 	host->gatherer = gatherer_create(host->loop, host->node, host_answer, host);
 	const struct log_service_options options = {host->gatherer, host->config->name, executor_logs(host->executor), host->allocations};
+	host->holds = hold_review_create(host->loop, host->node, host->config->data_dir, allocations_retention(host->allocations),
+	                                 step_logs_retention(executor_logs(host->executor)));
 	allocations_watch_tokens(host->allocations, host_task_token_changed);
 	host->doctor = doctor_create(
 		host->loop, &(struct doctor_options){host->node, host->config, network_address(host->network), host_answer, host});
@@ -290,6 +292,8 @@ void host_close(struct host *host)
 	host->other_disks = NULL;
 	disk_users_destroy(host->disk_users);
 	host->disk_users = NULL;
+	hold_review_destroy(host->holds);
+	host->holds = NULL;
 	host->upkeep.largest_user = NULL;
 	doctor_destroy(host->doctor);
 	host->doctor = NULL;

@@ -1,6 +1,7 @@
 /* The parts of the daemon that serve requests themselves, by enum host_service. wire/request_table.h says which request
  * goes to which. */
 #include "daemon/host_internal.h"
+#include "base/memory.h"
 #include "executor/calls/kept_directories.h"
 #include "executor/tasks/task_personal.h"
 
@@ -93,25 +94,47 @@ void host_serve_exec(void *context, uint64_t connection, uint32_t stream, const 
 		guests_request(host->guests, connection, stream, request, payload);
 }
 
+/* Finds the directory that a FetchStep or FetchTaskFiles asks for, which the caller frees. Other requests have none. */
+static int find_kept(struct host *host, const Clusterd__Wire__Request *request, char **ret_path)
+{
+	const char *path = NULL;
+	if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_FETCH_TASK_FILES)
+		return allocations_find_files(host->allocations, request->fetch_task_files->allocation, ret_path);
+	if (request->body_case != CLUSTERD__WIRE__REQUEST__BODY_FETCH_STEP)
+		return 0;
+	const Clusterd__Wire__FetchStep *step = request->fetch_step;
+	int code = kept_directories_find(step_logs_kept_directories(executor_logs(host->executor)), step->instance,
+	                                 step->ref, step->attempt, &path);
+	*ret_path = mem_string(path);
+	return code;
+}
+
+static int delete_task_files(struct host *host, const Clusterd__Wire__DeleteTaskFiles *body)
+{
+	bool is_pending = false;
+	for (size_t i = 0; i < body->n_allocations; i++)
+		is_pending |= allocations_delete_results(host->allocations, body->job, body->allocations[i]) != 0;
+	hold_review_hurry(host->holds);
+	return is_pending ? ERR_BUSY : 0;
+}
+
+/* While a directory is still in use, the response is {"pending":true}, and the client asks again. For a task without
+ * files it is {}, because ERR_NOT_FOUND would also mean that its node is gone. */
 void host_serve_volumes(void *context, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
                         struct slice payload)
 {
 	struct host *host = context;
-	const char *kept = NULL;
-	int code = 0;
-	if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_FETCH_STEP)
-		code = kept_directories_find(step_logs_kept_directories(executor_logs(host->executor)),
-		                             request->fetch_step->instance, request->fetch_step->ref,
-		                             request->fetch_step->attempt, &kept);
-	else if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_FETCH_TASK_FILES ||
-	         request->body_case == CLUSTERD__WIRE__REQUEST__BODY_DELETE_TASK_FILES)
-		code = ERR_NOT_FOUND;
-	if (code == ERR_BUSY)
-		gatherer_respond(host->gatherer, connection, stream, SLICE("{\"pending\":true}"));
-	else if (code != 0)
+	char *kept = NULL;
+	bool deletes = request->body_case == CLUSTERD__WIRE__REQUEST__BODY_DELETE_TASK_FILES;
+	int code = deletes ? delete_task_files(host, request->delete_task_files) : find_kept(host, request, &kept);
+	if (code == ERR_NOT_FOUND && request->body_case == CLUSTERD__WIRE__REQUEST__BODY_FETCH_STEP)
 		gatherer_refuse(host->gatherer, connection, stream, code, "the node has no directory of that attempt");
+	else if (code != 0 || deletes)
+		gatherer_respond(host->gatherer, connection, stream,
+		                 code == ERR_BUSY ? SLICE("{\"pending\":true}") : SLICE("{}"));
 	else if (volume_service_request(host->volumes, kept, connection, stream, request, payload) != 0)
 		host_refuse_busy(host, connection, stream);
+	mem_free(kept);
 }
 
 void host_serve_output(void *context, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,

@@ -74,6 +74,8 @@ void host_answer(void *context, uint64_t connection, uint32_t stream, const Clus
 		dns_answered(host->dns, stream, response, payload);
 	else if (connection == DOCTOR_CONNECTION)
 		doctor_answered(host->doctor, stream, response, payload);
+	else if (connection == HOLD_REVIEW_CONNECTION)
+		hold_review_answered(host->holds, stream, response, payload);
 	else if (connection == GATHER_CONNECTION)
 		gatherer_answered(host->gatherer, stream, response, payload);
 	else if ((connection & NODE_PEER_CONNECTION) != 0)

@@ -158,9 +158,6 @@ const struct executor_handler host_executor_handler = {call_finished, call_heart
 /* The node only notes it: it may have asked for it just now. */
 static void task_report(void *context, const Clusterd__Wire__TaskReport *report, struct slice output)
 {
-	if (report->state >= TASK_ENDED && (!report->told || report->output == TASK_OUTCOME_TIMEOUT) &&
-	    (report->exit_code != 0 || report->output == TASK_OUTCOME_FAULT))
-		step_logs_task_failed(executor_logs(((struct host *)context)->executor), report->id);
 	usage_service_note(((struct host *)context)->usage, report);
 	node_task_report(((struct host *)context)->node, report, output);
 }

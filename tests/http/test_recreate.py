@@ -116,8 +116,9 @@ class Recreate(FileTest):
         self.start_agent("--log-kept-count", "4")
         self.keep("false")
         self.assertEqual((self.fetch(new) / "big").stat().st_size, 600 << 10)
-        until(lambda: self.keep("false") and not self.on_node("big"))
-        self.assertIn("expired with its log", self.refusal(new))
+        self.run_ok("workflow", "delete", new, "--yes")
+        until(lambda: self.run_ok("workflow", "delete", self.keep("false"), "--yes") is not None
+              and not self.on_node("big"), pause=0.5)
 
     def test_roles_and_the_audit(self):
         instance = str(self.keep("false"))

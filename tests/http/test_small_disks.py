@@ -94,7 +94,7 @@ class SmallDisks(FileTest):
         self.assertIn("above its reserve", self.run_failing("volume", "move", "db", "data", "--node", "room"))
 
     def test_a_step_with_resources_leaves_a_node_where_it_keeps_failing_or_has_filled_the_disk(self):
-        self.pair("bad", "--protect-disk")
+        self.pair("bad")
         for on_bad, attempts in (("exit 1", 4), (FILL, 2)):
             self.occupy(self.node)
             instance = self.begin_script("InSized", f"[ $CLUSTERD_NODE != bad ] || {{ {on_bad}; }}; echo done")
@@ -112,7 +112,7 @@ class SmallDisks(FileTest):
         self.addCleanup(subprocess.run, ["umount", "-l", disk])
         (disk / "data").mkdir(0o700)
         (self.root / "xfs").symlink_to(disk / "data")
-        self.use(self.add("xfs", "--protect-disk"))
+        self.use(self.add("xfs"))
         (disk / "cloned").write_bytes(bytes(90 << 20))
         (disk / "linked").write_bytes(bytes(90 << 20))
         began, go = self.root / "began", self.root / "go"
@@ -128,10 +128,10 @@ class SmallDisks(FileTest):
         self.assertIn("done", self.run_ok("workflow", "wait", instance))
 
     def test_protection_fails_a_step_that_has_no_other_node_and_only_names_other_users(self):
-        nodes = {name: self.small(name, "--protect-disk") for name in ("task", "volume", "foreign")}
-        nodes["off"] = self.small("off")
+        nodes = {name: self.small(name) for name in ("task", "volume", "foreign")}
+        nodes["off"] = self.small("off", "--protect-disk", "false")
         self.use(nodes["task"])
-        self.run_job(f'job cache {{ exec = ["sh", "-c", "{FILL}"] }}')
+        self.run_job(f'job cache {{ type = service  exec = ["sh", "-c", "{FILL}"] }}')
         self.use(nodes["volume"])
         self.run_job(f'job db {{ exec = ["sh", "-c", "cd data; {FILL}"]  volumes = {{data: "data"}} }}')
         self.use(nodes["foreign"])
@@ -148,7 +148,7 @@ class SmallDisks(FileTest):
         for name, self.node in nodes.items():
             self.await_problem(expected[name])
 
-        protected = [self.small(workflow, "--protect-disk") for workflow in ("InPlain", "InSized", "InPool")]
+        protected = [self.small(workflow) for workflow in ("InPlain", "InSized", "InPool")]
         for node in protected:
             self.use(node)
             self.begin_script(node.name, FILL)
@@ -159,12 +159,11 @@ class SmallDisks(FileTest):
 
         for name, self.node in nodes.items():  # These have been full for longer.
             self.assertIn(expected[name], self.node.ctl("kv", "put", "k", "v", "--timeout", "500ms").stderr)
-        self.assertIn("--protect-disk", self.run_ok("sql", "SELECT remedy FROM problem", "-o", "json"))
         self.run_ok("workflow", "cancel", 1)
         self.run_ok("kv", "put", "k", "v", "--timeout", "50s")
 
     def test_protection_fails_a_step_that_takes_the_last_byte(self):
-        self.use(self.small("fast", "--protect-disk"))
+        self.use(self.small("fast"))
         runs = self.root / "runs"
         self.begin_script("InPlain", f"echo >>{runs}; until [ -e {runs}.go ]; do sleep 0.1; done; "
                           "cat /dev/zero >big || sleep 999")
@@ -178,6 +177,24 @@ class SmallDisks(FileTest):
         until(lambda: "the step filled the disk" in self.node.ctl("workflow", "wait", "1").stderr, 60)
         self.run_ok("kv", "put", "k", "v", "--timeout", "50s")
         self.assertEqual(runs.read_text(), "\n")
+
+    def submit(self, script):
+        (self.root / "program").write_text(f"#!/bin/sh\n{script}\n")
+        return int(self.run_ok("submit", self.root / "program", "--no-wait"))
+
+    def test_protection_fails_a_batch_task_and_kept_results_are_a_problem(self):
+        self.use(self.small("batch"))
+        (self.root / "batch.disk" / "mine").write_bytes(bytes(1 << 20))
+        for script in (f"ln -s {self.root}/batch.disk link; {FILL}", "head -c 90M /dev/zero; sleep 999"):
+            self.assertIn("the task filled the disk", self.run_failing("job", "wait", self.submit(script)))
+            until(lambda: shutil.disk_usage(self.node.directory).free > 100 << 20)
+        self.assertTrue((self.root / "batch.disk" / "mine").exists())
+
+        job = self.submit("fallocate -l 10M result; head -c 6M /dev/zero")
+        query = "SELECT remedy FROM problem WHERE kind = 'job_files_large'"
+        self.assertIn(f"clusterctl job files {job} job-{job} --delete", until(lambda: self.node.sql(query))[0][0])
+        self.run_ok("job", "files", job, "--delete")
+        until(lambda: not self.node.sql(query) and shutil.disk_usage(self.node.directory).free > 125 << 20)
 
     def test_the_old_copy_of_a_volume_is_to_be_deleted(self):
         self.pair("old")

@@ -28,7 +28,7 @@
 #define REST_MS 400      /* the shortest pause, once the disk has been full for PATIENCE_MS */
 #define NAME_SHOWN 32
 #define URGENT_BYTES (ROOM_RESERVE_BYTES / 2) /* this far below the reserve, a step is ended at once */
-#define ENDED_FORMAT "its directory used %" PRIu64 " MiB, so --protect-disk ended it"
+#define ENDED_FORMAT "its directory used %" PRIu64 " MiB, so the node ended it"
 
 /* The instance that keeps most bytes of stored files, and whether releasing them frees at least half of that. */
 static const char largest_instance_sql[] =
@@ -50,9 +50,10 @@ struct survey {
 	const char *data, *volumes, *disk, *node;
 	struct directory_user *running;
 	size_t count, capacity;
+	struct kept_results kept;
 
 	uint64_t total, largest;           /* bytes */
-	const struct directory_user *step; /* NULL: the largest user is no step */
+	const struct directory_user *step; /* NULL: the largest user is neither a step nor a batch task */
 	char text[FAULT_DETAIL_MAX + 1];
 	msec took;
 };
@@ -62,6 +63,7 @@ struct disk_users {
 	char *volumes;
 	struct executor *executor;
 	struct allocations *allocations;
+	const struct hold_review *holds;
 	struct jobs *thread;
 	enum full_disk full;
 	msec now, full_since, began, rest_until;
@@ -119,7 +121,7 @@ static void count_running(struct survey *survey, const struct directory_user *us
 	if (!file_same_disk(user->directory, survey->disk) || !count_user(survey, freed_space_measure(user->directory)))
 		return;
 	const char *name = format(survey, "%.*s", NAME_SHOWN, user->name.data);
-	survey->step = user->instance != 0 ? user : NULL;
+	survey->step = user->instance != 0 || user->is_batch ? user : NULL;
 	if (user->instance != 0)
 		describe(survey, format(survey, "the step %s of workflow %" PRIu64, name, user->instance),
 		         format(survey, "use `clusterctl workflow cancel %" PRIu64 "`", user->instance));
@@ -187,6 +189,16 @@ static void describe_stored_files(struct survey *survey)
 		         format(survey, "use `clusterctl %s %lld`", command, keep_id != 0 ? keep_id : id));
 }
 
+static void describe_ended_tasks(struct survey *survey)
+{
+	uint64_t job = survey->kept.largest_job;
+	if (2 * survey->kept.bytes < survey->largest)
+		describe(survey, "allocations/ended/ in the data directory", "add space");
+	else
+		describe(survey, "the files and output of submitted jobs",
+		         format(survey, "use `clusterctl job files %" PRIu64 " job-%" PRIu64 " --delete`", job, job));
+}
+
 static void describe_catalog(struct survey *survey)
 {
 	struct slice row = first_row(survey, largest_workflow_sql);
@@ -201,8 +213,7 @@ static void describe_catalog(struct survey *survey)
 
 static void run(struct job *job)
 {
-	static const char *const parts[] = {"images",     "backups",    "step-logs", "allocations/ended",
-	                                    "work/trash", "extensions", "damaged"};
+	static const char *const parts[] = {"images", "backups", "step-logs", "work/trash", "extensions", "damaged"};
 	struct survey *survey = (struct survey *)job;
 	struct statvfs disk = {0};
 	msec began = monotonic_ms();
@@ -213,6 +224,8 @@ static void run(struct job *job)
 		if (count_user(survey, measure_data(survey, parts[i])))
 			describe(survey, format(survey, "%s/ in the data directory", parts[i]), "add space");
 	}
+	if (count_user(survey, measure_data(survey, "allocations/ended")))
+		describe_ended_tasks(survey);
 	if (count_user(survey, measure_data(survey, "programs")))
 		describe_stored_files(survey);
 	if (count_user(survey, measure_data(survey, "catalog.db") + measure_data(survey, "catalog.db-wal") +
@@ -236,7 +249,7 @@ static void drop(struct job *job)
 	mem_free(survey);
 }
 
-/* Returns whether the survey has found a step that --protect-disk may end. */
+/* Returns whether the survey has found a step or task that --protect-disk may end. */
 static bool note_filler(struct disk_users *users, const struct survey *survey)
 {
 	const struct directory_user *step = survey->step;
@@ -258,12 +271,14 @@ static void protect(struct disk_users *users, const struct survey *survey, msec 
 	    (now - users->full_since < PATIENCE_MS && room_spare_at(survey->data, ROOM_FOR_WORK, URGENT_BYTES) >= 0))
 		return;
 	char *why = mem_format(ENDED_FORMAT, survey->largest >> 20);
-	char *message = mem_format(FILLED_DISK_REASON ": %s", why);
+	const char *what = step->instance != 0 ? FILLED_DISK_REASON : TASK_FILLED_DISK_REASON;
+	char *message = mem_format("%s: %s", what, why);
 	if (step->allocation != 0
-	            ? allocations_kill(users->allocations, step->allocation, FILLED_DISK_REASON, why)
+	            ? allocations_kill(users->allocations, step->allocation, what, why)
 	            : executor_kill(users->executor, (struct executor_key){step->instance, step->ref, step->attempt},
 	                            message)) {
-		log_write(LOG_WARNING, "store", "%s of workflow %" PRIu64 ": %s", step->name.data, step->instance,
+		log_write(LOG_WARNING, "store", "%s of %s %" PRIu64 ": %s", step->name.data,
+		          step->instance != 0 ? "workflow" : "job", step->instance != 0 ? step->instance : step->job,
 		          message);
 		users->full_since = now;
 	}
@@ -301,6 +316,7 @@ static struct survey *create_survey(struct disk_users *users)
 	struct survey *survey = mem_zero(sizeof *survey);
 	survey->job = (struct job){.run = run, .done = take_result};
 	survey->owner = users;
+	survey->kept = hold_review_results(users->holds);
 	survey->node = arena_string(&survey->arena, slice_of(users->config->name));
 	survey->data = arena_string(&survey->arena, slice_of(users->config->data_dir));
 	survey->volumes = arena_string(&survey->arena, slice_of(users->volumes));
@@ -359,12 +375,14 @@ const char *disk_users_review(struct disk_users *users, msec now, enum full_disk
 }
 
 struct disk_users *disk_users_create(const struct config *config, const char *volume_directory,
-                                     struct executor *executor, struct allocations *allocations)
+                                     struct executor *executor, struct allocations *allocations,
+                                     const struct hold_review *holds)
 {
 	const struct disk_users users = {.config = config,
 	                                 .volumes = mem_string(volume_directory),
 	                                 .executor = executor,
-	                                 .allocations = allocations};
+	                                 .allocations = allocations,
+	                                 .holds = holds};
 	return mem_copy(&users, sizeof users);
 }
 

@@ -1,9 +1,10 @@
-/* Finds out what has filled a disk, and with --protect-disk ends a step that has. A thread measures the directories, and
- * only while the disk is full. */
+/* Finds out what has filled a disk, and with --protect-disk ends a step or batch task that has. A thread measures the
+ * directories, and only while the disk is full. */
 #ifndef CLUSTERD_DAEMON_STORAGE_DISK_USERS_H
 #define CLUSTERD_DAEMON_STORAGE_DISK_USERS_H
 
 #include "daemon/config.h"
+#include "daemon/storage/hold_review.h"
 #include "executor/calls/executor.h"
 #include "executor/tasks/allocations.h"
 
@@ -20,7 +21,8 @@ struct disk_filler {
 };
 
 struct disk_users *disk_users_create(const struct config *config, const char *volume_directory,
-                                     struct executor *executor, struct allocations *allocations);
+                                     struct executor *executor, struct allocations *allocations,
+                                     const struct hold_review *holds);
 void disk_users_destroy(struct disk_users *users); /* NULL is fine */
 /* Call it regularly. Returns the largest user of the full disk and what frees its space, or "" while that is unknown. The
  * text has at most FAULT_DETAIL_MAX bytes, and lasts until the next call. */

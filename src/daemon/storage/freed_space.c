@@ -76,7 +76,7 @@ static uint64_t linked_bytes(struct hard_link *links, size_t count)
 uint64_t freed_space_measure(const char *directory)
 {
 	char *const roots[] = {(char *)(uintptr_t)directory, NULL};
-	FTS *tree = fts_open(roots, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR | FTS_XDEV, NULL);
+	FTS *tree = fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR | FTS_XDEV, NULL);
 	if (tree == NULL)
 		return 0;
 	struct fiemap *map = mem_zero(sizeof *map + EXTENTS_PER_CALL * sizeof(struct fiemap_extent));

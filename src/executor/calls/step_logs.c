@@ -24,7 +24,7 @@
 #include <unistd.h>
 
 #define PRUNE_MS 60000
-#define COMPACT_EVERY 1024 /* new entries, after which the expired ones are removed from the index */
+#define COMPACT_EVERY 1024 /* the fewest new entries after which the expired ones are removed from the index */
 #define CALL_FILE_MAX 4096
 
 struct step_logs {
@@ -127,7 +127,7 @@ static void compact(struct step_logs *logs)
 		mem_free(logs->entries[i].process);
 	}
 	logs->count = kept;
-	logs->compact_at = kept + COMPACT_EVERY;
+	logs->compact_at = 2 * kept + COMPACT_EVERY;
 }
 
 static void add_entry(struct step_logs *logs, const struct step_log_entry *entry)
@@ -263,6 +263,16 @@ static struct pool_user user_of(const struct step_log_entry *entry)
 	return pool_user_named("process", slice_of(entry->process));
 }
 
+static struct retention_hold failure_of(const struct step_log_entry *entry)
+{
+	return (struct retention_hold){HOLD_STEP_FAILURE, entry->instance, entry->ref, entry->attempt};
+}
+
+struct retention *step_logs_retention(const struct step_logs *logs)
+{
+	return logs->retention;
+}
+
 void step_log_close(struct step_log *log, bool failed)
 {
 	if (log == NULL)
@@ -273,9 +283,8 @@ void step_log_close(struct step_log *log, bool failed)
 		entry->open = false;
 		if (log->output.file >= 0)
 			close(log->output.file);
-		retention_add(logs->retention, log->attempt.id, log->directory, user_of(entry), loop_now(logs->loop));
-		if (failed)
-			retention_mark_failed(logs->retention, log->attempt.id);
+		retention_add(logs->retention, log->attempt.id, log->directory, user_of(entry),
+		              failed ? failure_of(entry) : (struct retention_hold){0}, loop_now(logs->loop));
 	}
 	mem_free(log->directory);
 	mem_free(log->name);
@@ -302,7 +311,8 @@ static void store_task_entry(struct step_logs *logs, struct step_log_entry *entr
 	if (directory == NULL)
 		return;
 	entry->open = false;
-	retention_add(logs->retention, entry->id, directory, user_of(entry), loop_now(logs->loop));
+	retention_add(logs->retention, entry->id, directory, user_of(entry), (struct retention_hold){0},
+	              loop_now(logs->loop));
 	mem_free(directory);
 }
 
@@ -328,7 +338,7 @@ void step_logs_task_failed(struct step_logs *logs, uint64_t allocation)
 		if (logs->entries[i].allocation != allocation)
 			continue;
 		last = logs->entries[i];
-		retention_mark_failed(logs->retention, last.id);
+		retention_hold_failure(logs->retention, last.id, failure_of(&last));
 	}
 	if (last.id == 0 || last.standard_output)
 		return;

@@ -41,7 +41,8 @@ void step_log_write(struct step_log *log, struct slice bytes);
 /* Moves the working directory of a failed attempt, in which nothing runs any more, to its log. */
 void step_log_keep_directory(struct step_log *log, const char *directory);
 struct kept_directories *step_logs_kept_directories(const struct step_logs *logs);
-/* The log of a failed attempt is kept longer than others. NULL is fine. */
+struct retention *step_logs_retention(const struct step_logs *logs);
+/* The log of a failed attempt gets a hold. NULL is fine. */
 void step_log_close(struct step_log *log, bool failed);
 /* Notes, in memory, that the stderr of the entry's task is the log of that attempt. Repeating it has no effect. */
 void step_logs_add_task(struct step_logs *logs, struct step_log_entry entry, struct slice process, bool with_stdout);

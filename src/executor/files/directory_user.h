@@ -4,6 +4,7 @@
 
 #include "base/slice.h"
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct directory_user {
@@ -11,6 +12,7 @@ struct directory_user {
 	struct slice name;        /* of the process or job */
 	uint64_t instance;        /* 0: it is not one step, but a task or the child of a pool */
 	uint64_t job, allocation; /* 0: it does not run as a task */
+	bool is_batch;            /* it is a running task of a batch job */
 	uint32_t ref;             /* These two are for the other steps. */
 	uint64_t attempt;
 };

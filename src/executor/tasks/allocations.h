@@ -18,7 +18,8 @@
 
 /* The directory of an allocation, DIR/allocations/ID: what process/supervisor.h says, `order` (what must be known
  * after a restart) and `reason`
- * (why it was stopped, when this node wanted it). Acknowledged, it is at DIR/allocations/ended/ID, without its work/, for the output. */
+ * (why it was stopped, when this node wanted it). Acknowledged, it is at DIR/allocations/ended/ID, for the output. Only that of a submitted
+ * job keeps its work/. */
 struct allocations;
 struct secret;
 
@@ -129,6 +130,11 @@ int allocations_adjust_isolation(const struct allocations *allocations, struct s
  * ERR_NOT_FOUND. */
 int allocations_find_output(const struct allocations *allocations, uint64_t id, char *ret_path, size_t size,
                             bool *ret_ended, struct error *error);
+/* The kept working directory of a submitted job's task, which the caller frees. ERR_NOT_FOUND: there are no files.
+ * ERR_BUSY, from both functions: the node has not learned yet that the cluster has recorded the task's end. */
+int allocations_find_files(struct allocations *allocations, uint64_t id, char **ret_path);
+int allocations_delete_results(struct allocations *allocations, uint64_t job, uint64_t id); /* with the output */
+struct retention *allocations_retention(const struct allocations *allocations);
 /* The output `name` (stdout, stderr) in that directory: as allocations_read_output. `ret_at_end`: up to what there is now. No state. */
 int task_output_read(const char *directory, const char *name, int64_t offset, size_t size, struct buffer *ret_output,
                      uint64_t *ret_offset, bool *ret_at_end, struct error *error);

@@ -287,6 +287,12 @@ void task_call_log_begin(const struct task *task);
 void task_call_log_note_outcome(struct task *task, enum task_outcome outcome, struct slice value);
 void task_call_log_end(const struct task *task);
 
+/* ---- task_results.c ---- */
+
+bool task_is_submitted(const struct task *task); /* its output is not rotated, and its working files are kept */
+/* Deletes what is not worth keeping of a task that has ended, and says how long the rest is needed. */
+struct retention_hold task_results_settle(const struct task *task);
+
 /* ---- task_launch.c ---- */
 
 void task_begin(void *allocations, struct task_start *start); /* for task_starts_create */
@@ -344,6 +350,7 @@ struct task {
 	bool forgotten;           /* the group does not want to hear of it */
 	bool put_by;              /* its directory is in the retention's hands already */
 	bool lost;
+	bool failed;          /* it has ended badly, and not because the cluster stopped it */
 	bool keeps_directory; /* it is a failed step, whose working directory goes to a step log */
 	int pid; /* of its command, while it runs */
 	int exit_code;

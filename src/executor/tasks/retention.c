@@ -10,15 +10,18 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <uthash.h>
 
 #define KEPT_MS ((msec)24 * 3600 * 1000)
 #define KEPT_BYTES ((uint64_t)1 << 30)
 #define KEPT_COUNT 2000           /* directories */
 #define FAILED_MARK "failed"      /* a file in the directory of something that has failed */
+#define HOLD_MARK "hold"          /* a symbolic link, which needs no free block; its target has the numbers of the hold */
 #define USER_FILE "pool-user"     /* in each directory: the job or process that it counts for */
 #define DIRECTORY_COST (16 << 10) /* bytes that one takes beside its output */
 
@@ -29,15 +32,22 @@ struct kept {
 	struct pool_claim place, size;
 };
 
+struct held {
+	struct held_directory public;
+	struct kept kept; /* It claims no place, and results claim no size either. */
+	UT_hash_handle hh;
+};
+
 struct retention {
 	char *directory;
 	struct workdirs *workdirs;
 	msec kept_for;
 	struct shared_pool places, bytes;
 	msec grace;
-	uint64_t failed_size;
-	size_t failed_count;
-	struct kept *all; /* the oldest first */
+	uint64_t failed_size;           /* including held failures */
+	size_t failed_count;            /* in `all` */
+	struct held *failures, *results; /* by id, the oldest first */
+	struct kept *all;               /* those without a hold, the oldest first */
 	size_t count;
 	size_t capacity;
 	void (*removed)(void *context, uint64_t id);
@@ -86,14 +96,87 @@ static struct pool_user read_user(const char *directory)
 	return user;
 }
 
+static void claim_size(struct retention *retention, struct kept *one, const char *path, struct pool_user user)
+{
+	pool_claim_set(&one->size, &retention->bytes, user, directory_size(path));
+	retention->failed_size += one->failed ? one->size.amount : 0;
+}
+
+static void release_claims(struct retention *retention, struct kept *one)
+{
+	retention->failed_size -= one->failed ? one->size.amount : 0;
+	pool_claim_release(&one->place);
+	pool_claim_release(&one->size);
+}
+
 static void push(struct retention *retention, struct kept one, const char *path, struct pool_user user)
 {
 	pool_claim_set(&one.place, &retention->places, user, 1);
-	pool_claim_set(&one.size, &retention->bytes, user, directory_size(path));
+	claim_size(retention, &one, path, user);
 	retention->failed_count += one.failed;
-	retention->failed_size += one.failed ? one.size.amount : 0;
 	mem_grow(retention->all, retention->capacity, retention->count + 1);
 	retention->all[retention->count++] = one;
+}
+
+static struct kept take_at(struct retention *retention, size_t index)
+{
+	struct kept one = retention->all[index];
+	retention->failed_count -= one.failed;
+	memmove(retention->all + index, retention->all + index + 1, (--retention->count - index) * sizeof one);
+	return one;
+}
+
+static struct held **table_of(struct retention *retention, enum hold_kind kind)
+{
+	return kind == HOLD_RESULTS ? &retention->results : &retention->failures;
+}
+
+static struct held *add_held(struct retention *retention, struct kept one, struct retention_hold hold)
+{
+	struct held *held = mem_copy(&(struct held){.public = {one.id, hold, 0}, .kept = one}, sizeof *held);
+	struct held **table = table_of(retention, hold.kind);
+	HASH_ADD(hh, *table, public.id, sizeof held->public.id, held);
+	return held;
+}
+
+static struct held *find_held(struct held *table, uint64_t id)
+{
+	struct held *held;
+	HASH_FIND(hh, table, &id, sizeof id, held);
+	return held;
+}
+
+static struct kept take_held(struct retention *retention, struct held *held)
+{
+	struct kept one = held->kept;
+	struct held **table = table_of(retention, held->public.hold.kind);
+	HASH_DELETE(hh, *table, held);
+	mem_free(held);
+	return one;
+}
+
+static void write_hold(const char *directory, struct retention_hold hold)
+{
+	char *path = mem_format("%s/" HOLD_MARK, directory);
+	char *text = mem_format("%d-%" PRIu64 "-%u-%u", (int)hold.kind, hold.owner, hold.ref, hold.attempt);
+	if (symlink(text, path) != 0 && errno != EEXIST && errno != ENOENT)
+		log_write(LOG_WARNING, "jobs", "cannot create %s: %s", path, strerror(errno));
+	mem_free(text);
+	mem_free(path);
+}
+
+static struct retention_hold read_hold(const char *directory)
+{
+	struct retention_hold hold = {0};
+	char text[64] = "";
+	int kind;
+	char *path = mem_format("%s/" HOLD_MARK, directory);
+	if (readlink(path, text, sizeof text - 1) > 0 &&
+	    sscanf(text, "%d-%" SCNu64 "-%u-%u", &kind, &hold.owner, &hold.ref, &hold.attempt) == 4 && kind > HOLD_NONE &&
+	    kind <= HOLD_RESULTS)
+		hold.kind = (enum hold_kind)kind;
+	mem_free(path);
+	return hold;
 }
 
 static char *path_of(const struct retention *retention, uint64_t id)
@@ -101,13 +184,15 @@ static char *path_of(const struct retention *retention, uint64_t id)
 	return mem_format("%s/%llu", retention->directory, (unsigned long long)id);
 }
 
-/* Failures go last, unless they take more than three quarters of the room: new output must be kept for a while, too. */
-static size_t least_valuable(const struct retention *retention)
+/* Failures go last, unless they take more than three quarters of the room: new output must be kept for a while, too. A held
+ * failure goes after the other failures, and only for its size. Returns it in `ret_held`, or else an index of `all`. */
+static size_t least_valuable(const struct retention *retention, struct held **ret_held)
 {
 	bool failed = retention->failed_count > retention->places.limits.common * 3 / 4 ||
 	              retention->failed_size > retention->bytes.limits.common / 4 * 3;
 	bool by_count = retention->count > retention->places.limits.common;
 	size_t oldest = SIZE_MAX;
+	*ret_held = NULL;
 	for (size_t i = 0; i < retention->count; i++) {
 		const struct kept *one = &retention->all[i];
 		if (pool_claim_is_protected(by_count ? &one->place : &one->size))
@@ -116,18 +201,17 @@ static size_t least_valuable(const struct retention *retention)
 			return i;
 		oldest = i < oldest ? i : oldest;
 	}
-	assert(oldest < retention->count);
+	if (!by_count && (failed || oldest == SIZE_MAX))
+		*ret_held = retention->failures;
+	while (*ret_held != NULL && pool_claim_is_protected(&(*ret_held)->kept.size))
+		*ret_held = (*ret_held)->hh.next;
+	assert(*ret_held != NULL || oldest < retention->count);
 	return oldest;
 }
 
-static void remove_at(struct retention *retention, size_t index)
+static void delete_directory(struct retention *retention, struct kept one)
 {
-	struct kept one = retention->all[index];
-	retention->failed_count -= one.failed;
-	retention->failed_size -= one.failed ? one.size.amount : 0;
-	pool_claim_release(&one.place);
-	pool_claim_release(&one.size);
-	memmove(retention->all + index, retention->all + index + 1, (--retention->count - index) * sizeof one);
+	release_claims(retention, &one);
 	workdirs_remove(retention->workdirs, path_of(retention, one.id));
 	if (retention->removed != NULL)
 		retention->removed(retention->context, one.id);
@@ -136,12 +220,14 @@ static void remove_at(struct retention *retention, size_t index)
 void retention_prune(struct retention *retention, msec now)
 {
 	while (retention->count > 0 && now - retention->all[0].since >= retention->kept_for)
-		remove_at(retention, 0);
+		delete_directory(retention, take_at(retention, 0));
 	while (retention->bytes.used > retention->bytes.limits.common || retention->count > retention->places.limits.common) {
-		size_t index = least_valuable(retention);
-		if (retention->grace != 0 && now - retention->all[index].since < retention->grace)
+		struct held *held;
+		size_t index = least_valuable(retention, &held);
+		msec since = held != NULL ? held->kept.since : retention->all[index].since;
+		if (retention->grace != 0 && now - since < retention->grace)
 			break;
-		remove_at(retention, index);
+		delete_directory(retention, held != NULL ? take_held(retention, held) : take_at(retention, index));
 	}
 }
 
@@ -151,21 +237,99 @@ void retention_watch(struct retention *retention, void (*removed)(void *context,
 	retention->context = context;
 }
 
-void retention_mark_failed(struct retention *retention, uint64_t id)
+void retention_hold_failure(struct retention *retention, uint64_t id, struct retention_hold hold)
 {
+	assert(hold.kind == HOLD_STEP_FAILURE || hold.kind == HOLD_TASK_FAILURE);
 	size_t after = retention->count;
 	while (after > 0 && retention->all[after - 1].id != id)
 		after--;
-	if (after == 0 || retention->all[after - 1].failed)
+	if (after == 0)
 		return;
-	retention->all[after - 1].failed = true;
-	retention->failed_count++;
-	retention->failed_size += retention->all[after - 1].size.amount;
-	char *path = mem_format("%s/%llu/" FAILED_MARK, retention->directory, (unsigned long long)id);
-	int file = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-	if (file >= 0)
-		close(file);
+	struct kept one = take_at(retention, after - 1);
+	pool_claim_release(&one.place);
+	retention->failed_size += one.failed ? 0 : one.size.amount;
+	one.failed = true;
+	add_held(retention, one, hold);
+	char *path = path_of(retention, id);
+	write_hold(path, hold);
 	mem_free(path);
+}
+
+uint64_t retention_large_output(const char *directory, bool deletes)
+{
+	static const char *const names[] = {"stdout.0", "stderr.0", "stdout-times.0", "stderr-times.0"};
+	uint64_t bytes = 0;
+	for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+		struct stat status;
+		char *path = mem_format("%s/%s", directory, names[i]);
+		if (lstat(path, &status) == 0 && (uint64_t)status.st_size > LOG_SIZE * LOG_FILES &&
+		    (!deletes || unlink(path) == 0))
+			bytes += (uint64_t)status.st_size;
+		mem_free(path);
+	}
+	return bytes;
+}
+
+/* The mark of a failure's hold becomes the mark of a failure. */
+void retention_release(struct retention *retention, uint64_t id, msec now)
+{
+	struct held *held = find_held(retention->failures, id);
+	if (held == NULL && (held = find_held(retention->results, id)) == NULL)
+		return;
+	struct kept one = take_held(retention, held);
+	char *path = path_of(retention, id);
+	char *hold = mem_format("%s/" HOLD_MARK, path);
+	char *failed = mem_format("%s/" FAILED_MARK, path);
+	if (one.failed) {
+		rename(hold, failed);
+	} else {
+		workdirs_remove(retention->workdirs, mem_format("%s/work", path));
+		retention_large_output(path, true);
+		unlink(hold);
+	}
+	release_claims(retention, &one);
+	push(retention, one, path, read_user(path));
+	size_t last = retention->count - 1, place = last;
+	while (place > 0 && retention->all[place - 1].since > one.since)
+		place--;
+	one = retention->all[last];
+	memmove(retention->all + place + 1, retention->all + place, (last - place) * sizeof one);
+	retention->all[place] = one;
+	mem_free(failed);
+	mem_free(hold);
+	mem_free(path);
+	retention_prune(retention, now);
+}
+
+struct held_directory *retention_list_holds(const struct retention *retention, size_t *ret_count)
+{
+	struct held_directory *list = mem_array(HASH_COUNT(retention->failures) + HASH_COUNT(retention->results) + 1, sizeof *list);
+	*ret_count = 0;
+	for (const struct held *held = retention->results; held != NULL; held = held->hh.next)
+		list[(*ret_count)++] = held->public;
+	for (const struct held *held = retention->failures; held != NULL; held = held->hh.next)
+		list[(*ret_count)++] = held->public;
+	return list;
+}
+
+const struct held_directory *retention_find_results(const struct retention *retention, uint64_t id)
+{
+	const struct held *held = find_held(retention->results, id);
+	return held != NULL ? &held->public : NULL;
+}
+
+void retention_set_size(struct retention *retention, uint64_t id, uint64_t bytes)
+{
+	struct held *held = find_held(retention->results, id);
+	if (held != NULL)
+		held->public.bytes = bytes;
+}
+
+void retention_delete_results(struct retention *retention, uint64_t id)
+{
+	struct held *held = find_held(retention->results, id);
+	if (held != NULL)
+		delete_directory(retention, take_held(retention, held));
 }
 
 /* Gives the newest directory the file of its user's previous one. A new file would slow an array of short tasks by a tenth. */
@@ -184,18 +348,25 @@ static bool link_user(const struct retention *retention, const char *directory)
 	return linked;
 }
 
-void retention_add(struct retention *retention, uint64_t id, const char *directory, struct pool_user user, msec now)
+void retention_add(struct retention *retention, uint64_t id, const char *directory, struct pool_user user,
+                   struct retention_hold hold, msec now)
 {
 	char *path = path_of(retention, id);
-	/* Even an empty one goes to the thread: freeing its block can wait for the disk. */
-	workdirs_remove(retention->workdirs, mem_format("%s/work", directory));
+	if (hold.kind == HOLD_RESULTS)
+		write_hold(directory, hold); /* first, so that no restart finds the results without it */
+	else /* Even an empty one goes to the thread: freeing its block can wait for the disk. */
+		workdirs_remove(retention->workdirs, mem_format("%s/work", directory));
 	workdirs_remove(retention->workdirs, mem_format("%s/" TASK_ROOT_CHANGES, directory));
-	if (rename(directory, path) == 0) {
+	if (rename(directory, path) != 0) {
+		log_write(LOG_WARNING, "jobs", "cannot move %s to %s: %s", directory, path, strerror(errno));
+	} else if (hold.kind == HOLD_RESULTS) {
+		add_held(retention, (struct kept){.id = id, .since = now}, hold);
+	} else {
 		push(retention, (struct kept){.id = id, .since = now}, path, user);
 		if (!link_user(retention, path))
 			write_user(path, user);
-	} else {
-		log_write(LOG_WARNING, "jobs", "cannot move %s to %s: %s", directory, path, strerror(errno));
+		if (hold.kind != HOLD_NONE)
+			retention_hold_failure(retention, id, hold);
 	}
 	mem_free(path);
 	retention_prune(retention, now);
@@ -228,6 +399,28 @@ static void skip_jumps(struct retention *retention, msec now)
 	}
 }
 
+static int order_held_by_end(const struct held *a, const struct held *b)
+{
+	return order_by_end(&a->kept, &b->kept);
+}
+
+static void take_up(struct retention *retention, struct kept one, const char *path, msec now)
+{
+	struct retention_hold hold = read_hold(path);
+	if (hold.kind == HOLD_NONE) {
+		char *mark = mem_format("%s/" FAILED_MARK, path);
+		one.failed = lstat(mark, &(struct stat){0}) == 0;
+		push(retention, one, path, read_user(path));
+		mem_free(mark);
+		return;
+	}
+	one.since = msec_earlier(one.since, now);
+	one.failed = hold.kind != HOLD_RESULTS;
+	if (one.failed)
+		claim_size(retention, &one, path, read_user(path));
+	add_held(retention, one, hold);
+}
+
 static void look_through(struct retention *retention, DIR *directory, msec now, msec wall)
 {
 	struct dirent *entry;
@@ -237,15 +430,13 @@ static void look_through(struct retention *retention, DIR *directory, msec now, 
 		if (id == 0)
 			continue;
 		char *path = path_of(retention, id);
-		char *mark = mem_format("%s/" FAILED_MARK, path);
 		if (stat(path, &status) == 0)
-			push(retention, (struct kept){id, now - (wall - (msec)status.st_mtime * 1000), .failed = access(mark, F_OK) == 0},
-			     path, read_user(path));
-		mem_free(mark);
+			take_up(retention, (struct kept){.id = id, .since = now - (wall - (msec)status.st_mtime * 1000)}, path, now);
 		mem_free(path);
 	}
 	if (retention->count > 0)
 		qsort(retention->all, retention->count, sizeof *retention->all, order_by_end);
+	HASH_SORT(retention->failures, order_held_by_end);
 	skip_jumps(retention, now);
 	retention_prune(retention, now);
 }
@@ -277,9 +468,11 @@ void retention_destroy(struct retention *retention)
 {
 	if (retention == NULL)
 		return;
-	for (size_t i = 0; i < retention->count; i++) {
-		pool_claim_release(&retention->all[i].place);
-		pool_claim_release(&retention->all[i].size);
+	for (size_t i = 0; i < retention->count; i++)
+		release_claims(retention, &retention->all[i]);
+	while (retention->failures != NULL || retention->results != NULL) {
+		struct kept one = take_held(retention, retention->failures != NULL ? retention->failures : retention->results);
+		release_claims(retention, &one);
 	}
 	mem_free(retention->directory);
 	mem_free(retention->all);

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #define QUICK_PORT_CONFLICTS 64
+#define UNROTATED_LOG_SIZE ((uint64_t)1 << 56)
 
 /* Turns the check `health = image` into the command that the image names. */
 static int take_image_check(struct task *task, Clusterd__Wire__TaskCheck *check, struct error *error)
@@ -88,7 +89,7 @@ static struct supervised_options supervision_of(const struct task *task)
 		.stop_grace = (msec)task->order->stop_grace_ms,
 		.limits = task_cgroup_limits(task),
 		.deadline = task->deadline,
-		.log_size = task->allocations->options.log_size,
+		.log_size = task_is_submitted(task) ? UNROTATED_LOG_SIZE : task->allocations->options.log_size,
 		.log_files = task->allocations->options.log_files,
 	};
 }

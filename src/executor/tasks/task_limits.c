@@ -261,6 +261,12 @@ static void remove_tree(char *path)
 		fts_close(walk);
 }
 
+static uint64_t task_takes(const char *directory, bool in_files)
+{
+	return entry_takes(directory, "work", in_files, UINT64_MAX) + entry_takes(directory, TASK_ROOT_CHANGES, in_files, UINT64_MAX) +
+	       (in_files ? 0 : retention_large_output(directory, false));
+}
+
 /* The directory of the task that takes most, in bytes or in files, where it works; the caller's. NULL: none takes more than a little.
  * `*ret_total` is what all such tasks take together. */
 static char *find_largest(const char *root, bool in_files, uint64_t *ret_total)
@@ -272,9 +278,7 @@ static char *find_largest(const char *root, bool in_files, uint64_t *ret_total)
 	*ret_total = 0;
 	while (directory != NULL && (entry = readdir(directory)) != NULL) {
 		char *task = mem_format("%s/%s", root, entry->d_name);
-		uint64_t takes = strtoull(entry->d_name, NULL, 10) > 0 ? entry_takes(task, "work", in_files, UINT64_MAX) +
-		                                                                 entry_takes(task, TASK_ROOT_CHANGES, in_files, UINT64_MAX)
-		                                                       : 0;
+		uint64_t takes = strtoull(entry->d_name, NULL, 10) > 0 ? task_takes(task, in_files) : 0;
 		mem_free(task);
 		*ret_total += takes > (in_files ? FEW : LITTLE) ? takes : 0;
 		if (takes <= most)
@@ -296,6 +300,7 @@ static void end_for_room(const char *directory)
 	log_write(LOG_ERROR, "jobs", "killing the task and removing %s: %s", work, why);
 	remove_tree(work);
 	strays_end(directory);
+	retention_large_output(directory, true);
 	remove_tree(work); /* what it has written meanwhile */
 	char *changes = mem_format("%s/" TASK_ROOT_CHANGES, directory);
 	remove_tree(changes);
@@ -332,6 +337,7 @@ void allocations_each_directory(const struct allocations *allocations, directory
 		visit(context, &(struct directory_user){.directory = task->directory,
 		                                        .name = to_slice(call->is_step ? call->process : task->order->job_name),
 		                                        .instance = call->is_step ? call->instance : 0,
+		                                        .is_batch = task->order->batch && task->state == TASK_RUNNING,
 		                                        .job = task_job(task),
 		                                        .allocation = task->id});
 	}

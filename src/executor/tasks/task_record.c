@@ -101,7 +101,6 @@ static Clusterd__Wire__TaskOrder lasting_part(const Clusterd__Wire__TaskOrder *o
 	}
 	assert(order->secrets.len == 0 && order->templates == NULL); /* invariant 267 */
 	part.n_argv = part.n_env = part.n_files = part.n_hosts = part.n_kept_builds = 0;
-	part.program = NULL;
 	return part;
 }
 

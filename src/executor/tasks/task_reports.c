@@ -4,6 +4,7 @@
 #include "executor/tasks/task_pause.h"
 
 #include "base/memory.h"
+#include "executor/calls/step_logs.h"
 
 #include <limits.h>
 
@@ -46,6 +47,9 @@ static void report(struct task *task)
 		return;
 	if (ended && task->exit_code != 0 && task->order->call->is_step)
 		outcome = task_step_failure(task, &output);
+	task->failed |= outcome == TASK_OUTCOME_FAULT && !task->stopping;
+	if (task->failed && task->allocations->options.step_logs != NULL && task->order->call->instance != 0)
+		step_logs_task_failed(task->allocations->options.step_logs, task->id);
 	if (task->order->call->keep_failed)
 		task_call_log_note_outcome(task, outcome, buffer_slice(&output));
 	if (ended && task->exit_code > 0 && task->text[0] == '\0')

@@ -102,9 +102,7 @@ void task_retire(struct task *task)
 	task_call_log_end(task);
 	if (!task->put_by)
 		retention_add(allocations->retention, task->id, task->directory, task_pool_user(task),
-		              loop_now(allocations->loop));
-	if (task->exit_code != 0 && !task->stopping)
-		retention_mark_failed(allocations->retention, task->id);
+		              task_results_settle(task), loop_now(allocations->loop));
 	task_set_forgotten(task, false);
 	task_release(task);
 }
@@ -138,6 +136,7 @@ void task_take_exit(struct task *task, const struct supervised_exit *how)
 {
 	/* A task that this node has stopped for a reason has failed, even if it exits with code 0. */
 	task->exit_code = task->text[0] != '\0' && how->code == 0 ? -1 : how->code;
+	task->failed = task->exit_code != 0 && (!task->stopping || task->text[0] != '\0');
 	task->exit_signal = how->signal;
 	task->lost = how->lost;
 	task->dropped = how->dropped;

@@ -70,8 +70,11 @@ until_true "it is stopped" state_is a "$id" stopped
 only_stay() { # NAME…: the nodes have these programs, and no others
 	[ "$(find "$work"/*/programs -type f -printf '%f\n' | sort -u)" = "$(for name; do sum_of "$work/$name"; done | sort)" ]
 }
-until_true "programs go, except the script of a job that can be retried" only_stay sleeper
-refused "the retry of a large program that has gone" "no node has its program" of a job retry "$id"
+until_true "programs go, except those of jobs that can be retried" only_stay sleeper large
+of a job retry "$id" >/dev/null || fail "a large program cannot be retried"
+id=$(value_of a "SELECT max(id) AS id FROM job")
+of a job stop "$id"
+until_true "its retry is stopped" state_is a "$id" stopped
 
 # --- Strymon's check 3 and check 4: so many different nodes, or these
 
@@ -187,8 +190,8 @@ for job in $(value_of "$third" "SELECT group_concat(id, ' ') AS x FROM job WHERE
 	of "$third" job stop "$job"
 done
 until_true "nothing runs" eval '[ "$(value_of '"$third"' "SELECT count(*) AS n FROM allocation WHERE finished_ms IS NULL")" = 0 ]'
-# Each of these small scripts has a job that failed or was stopped. The other jobs have completed, or had large programs.
-until_true "only the scripts of jobs that can be retried stay" only_stay sleeper noise orphan deaf seven
+# Each of these programs has a job that failed or was stopped. The other jobs have completed.
+until_true "only the scripts of jobs that can be retried stay" only_stay sleeper large larger noise orphan deaf seven
 
 # --- five servers: three have it, so that two may die at once
 

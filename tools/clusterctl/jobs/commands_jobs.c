@@ -8,7 +8,7 @@ static const struct command_line commands[] = {
 	{
 		.words = "submit",
 		.usage = "PATH [-- ARG…]",
-		.summary = "upload a local program, run it in a temporary directory that is deleted afterwards, and "
+		.summary = "upload a local program, run it in a directory that `job files` fetches afterwards, and "
 			   "print the job id once it is running",
 		.example = "clusterctl submit ./solve --executors 3 --workers 4 -- input.dat",
 		.values_min = 1,
@@ -157,6 +157,20 @@ static const struct command_line commands[] = {
                                  "the tasks of this build of a worker job (default: the job's version)"},
 			},
 		.run = run_job_logs,
+	},
+	{
+		.words = "job files",
+		.usage = "NAME|ID [DIR]",
+		.summary = "fetch the files that the tasks of a submitted job have left into DIR/TASK",
+		.example = "clusterctl job files 12 results",
+		.values_min = 1,
+		.values_max = 2,
+		.flags =
+			{{"--delete", NULL, NULL,
+                          "then free the files and the output, which goes to DIR/TASK.stdout and .stderr; without DIR, "
+                          "fetch nothing"}},
+		.run = run_job_files,
+		.takes_bytes = true,
 	},
 	{
 		.words = "job wait",

@@ -23,6 +23,7 @@ int run_job_scale(struct context *context, const struct arguments *arguments);
 int run_job_endpoints(struct context *context, const struct arguments *arguments);
 int run_job_rollout(struct context *context, const struct arguments *arguments);
 int run_job_promote(struct context *context, const struct arguments *arguments);
+int run_job_files(struct context *context, const struct arguments *arguments);
 int run_job_prune(struct context *context, const struct arguments *arguments);
 int run_job_env(struct context *context, const struct arguments *arguments);
 int run_job_revert(struct context *context, const struct arguments *arguments);

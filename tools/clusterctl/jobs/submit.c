@@ -76,8 +76,7 @@ static void warn_of_slurm_lines(const char *path, bool is_here)
 	if (has_any)
 		print_error("warning: the #SBATCH lines of %s have no effect; use sbatch from `clusterctl slurm install`, or give options "
 		            "such as --cpu and --time-limit%s", path,
-		            is_here ? "" : ". The job runs in a temporary directory, which is deleted with its results; "
-		                           "to run it in this directory, add --here");
+		            is_here ? "" : ". The job runs in a directory of its own; to run it in this directory, add --here");
 	free(line);
 	fclose(file);
 }
