@@ -6,10 +6,43 @@
 
 #include "base/memory.h"
 #include "queries/jobs.h"
+#include "workflow/jobs/changed_settings.h"
 #include "workflow/jobs/job.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+
+const struct arguments *with_option(struct context *context, const struct arguments *arguments, const char *name,
+                                    const char *value)
+{
+	struct arguments *copy = arena_alloc(&context->arena, sizeof *copy);
+	const char **flags = arena_alloc(&context->arena, FLAGS_MAX * sizeof *flags);
+	struct given_flag *given = arena_alloc(&context->arena, ((size_t)arguments->given_count + 1) * sizeof *given);
+	const struct flag *declared = arguments->command->flags;
+	*copy = *arguments;
+	copy->flags = flags;
+	copy->given = given;
+	for (int i = 0; i < arguments->given_count; i++)
+		given[i] = arguments->given[i];
+	for (size_t i = 0; i < FLAGS_MAX && declared[i].name != NULL; i++) {
+		bool is_added = strcmp(declared[i].name, name) == 0;
+		flags[i] = is_added ? value : arguments->flags[i];
+		if (is_added)
+			given[copy->given_count++] = (struct given_flag){&declared[i], value};
+	}
+	assert(copy->given_count == arguments->given_count + 1);
+	return copy;
+}
+
+struct slice declared_setting(struct context *context, const char *declaration, const char *name)
+{
+	struct buffer text = BUFFER_EMPTY;
+	job_setting_text(slice_of(declaration), name, &text);
+	struct slice kept = slice_of(arena_string(&context->arena, slice_of(buffer_string(&text))));
+	buffer_finish(&text);
+	return kept;
+}
 
 /* The names with a comma after each. One that may be repeated has its value, up to any "=", as in "--env NAME". */
 static const char *list_given(struct context *context, const char *passing)

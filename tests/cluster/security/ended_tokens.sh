@@ -21,6 +21,18 @@ until_true "a token expires" is_refused
 has "the message names expiry" "$(cat said)" "expired"
 same "and does not recommend the cluster's token" "$(grep -c DIR/token said)" 0
 
+ctl token create idle --role read --ttl 1s >/dev/null
+expiring() { ctl sql "SELECT subject, cause FROM problem WHERE kind = 'token_expiring'" -o jsonl; }
+names_brief() { is_refused && [[ $(expiring) = *brief*"has expired"* ]]; }
+until_true "a token that is still in use is a problem" names_brief
+ctl token create soon --role read --ttl $((9 * slowness))s >soon.token
+names_soon() { with soon.token job list >/dev/null 2>&1; [[ $(expiring) = *soon*"expires within 1 day"* ]]; }
+until_true "also before it expires" names_soon
+same "an unused token is none" "$(expiring | grep -c idle)" 0
+ctl token revoke brief && ctl token revoke soon
+none_expires() { [ -z "$(expiring)" ]; }
+until_true "revoking the tokens ends the problems" none_expires
+
 if can_sandbox; then
 	cat >own <<'END'
 echo hello

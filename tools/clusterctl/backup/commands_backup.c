@@ -10,7 +10,7 @@ static const struct command_line commands[] = {
 	{
 		.words = "backup configure",
 		.usage = "",
-		.summary = "schedule backups of the whole cluster to a restic repository; replaces the earlier configuration",
+		.summary = "schedule backups to a restic repository, and take the first; omitted options keep their values",
 		.example = "clusterctl backup configure --repository /mnt/backups --password-secret backup-password",
 		.flags = {
 			{"--repository", NULL, "LOCATION", "an absolute path on a node, or a location such as s3:https://HOST/BUCKET"},
@@ -29,6 +29,7 @@ static const struct command_line commands[] = {
 			{"--no-prune", NULL, NULL, "remove no backup, as an append-only repository needs"},
 			{"--verify-every", NULL, "DURATION", "how often a run verifies a part of the repository (default 1d)"},
 			{"--verify-parts", NULL, "N", "the number of those parts, which are read in turn (default 7)"},
+			{"--later", NULL, NULL, "leave the first backup to the schedule"},
 		},
 		.run = run_backup_configure,
 	},

@@ -1,18 +1,20 @@
 /* `clusterctl backup configure`, which writes the jobs of workflow/jobs/backup_jobs.h. */
 #include "support.h"
+#include "password.h"
 #include "workflows/registration.h"
 #include "dropped_options.h"
 
 #include "ask.h"
 #include "base/duration.h"
+#include "queries/backups.h"
 #include "queries/cluster.h"
 
 #define KEEP_OPTIONS 5
 #define COUNT_MAX 10000
 #define PARTS_MAX 256 /* restic's limit */
 
-static const char *const keep_options[] = {"--keep-last", "--keep-hourly", "--keep-daily", "--keep-weekly",
-                                           "--keep-monthly"};
+const char *const backup_keep_options[KEEP_OPTIONS + 1] = {"--keep-last", "--keep-hourly", "--keep-daily",
+                                                           "--keep-weekly", "--keep-monthly"};
 
 static bool is_assignment(const char *text)
 {
@@ -108,7 +110,7 @@ static void begin_job(struct buffer *out, const struct arguments *arguments, con
 		write_entry(out, SLICE(BACKUP_PARTS_VARIABLE), flag_value(arguments, "--verify-parts"));
 	write_variables(out, arguments, "--env", SLICE("RESTIC_REPOSITORY"), flag_value(arguments, "--repository"));
 	buffer_append_string(out, "  secrets = {");
-	write_variables(out, arguments, "--secret", SLICE("RESTIC_PASSWORD"),
+	write_variables(out, arguments, "--secret", SLICE(BACKUP_PASSWORD_VARIABLE),
 	                flag_value(arguments, "--password-secret"));
 	write_text(out, "  timeout = ", flag_or(arguments, "--time-limit", "12h"), "\n");
 	const char *before = "  nodes = [";
@@ -131,20 +133,20 @@ static void write_tool(struct buffer *out, const struct arguments *arguments, co
 static void write_schedule(struct backup *backup, struct buffer *out, const char *node)
 {
 	const struct arguments *arguments = arguments_of(backup);
-	const char *const *standard = WORDS("take", "--keep-last=3", "--keep-daily=7", "--keep-weekly=4",
-	                                    "--keep-monthly=6");
 	const char *words[KEEP_OPTIONS + 2] = {"take"};
 	size_t count = 1;
-	for (size_t i = 0; i < sizeof keep_options / sizeof *keep_options; i++) {
-		const char *number = flag_value(arguments, keep_options[i]);
+	for (size_t i = 0; i < KEEP_OPTIONS; i++) {
+		const char *number = flag_value(arguments, backup_keep_options[i]);
 		if (number != NULL)
-			words[count++] = backup_format(backup, "%s=%ld", keep_options[i], strtol(number, NULL, 10));
+			words[count++] = backup_format(backup, "%s=%ld", backup_keep_options[i],
+			                               strtol(number, NULL, 10));
 	}
 	begin_job(out, arguments, BACKUP_JOB, node);
 	write_text(out, "  type = periodic\n  schedule = ", flag_or(arguments, "--schedule", "0 3 * * *"), "\n");
 	write_text(out, "  timezone = ", flag_or(arguments, "--timezone", "UTC"), "\n");
 	write_text(out, "  exec = [\"clusterctl\", \"backup\", \"task\", ",
-	           backup_request_of(backup, count > 1 || flag_given(arguments, "--no-prune") ? words : standard),
+	           count > 1 || flag_given(arguments, "--no-prune") ? backup_request_of(backup, words)
+	                                                            : BACKUP_DEFAULT_REQUEST,
 	           "]\n}\n");
 }
 
@@ -223,19 +225,35 @@ static int switch_jobs(struct backup *backup, const struct buffer *tool, const s
 	int code = create_keys(backup);
 	parts_append(context, PART_BACKUP_TOOL, PART_NOW, "backup.flow", buffer_slice(tool));
 	approve(backup, digests, PART_NOW);
-	attach_options(context, BACKUP_JOB, "", PART_NOW);
 	return code == EXIT_DONE ? submit(backup, schedule, REGISTRATION_RUN) : code;
+}
+
+/* Runs BACKUP_SETUP_JOB with the options. The `digests` are approved for that time, in addition to `before`. */
+static int run_setup(struct backup *backup, const char *node, const char *action, const char *before,
+                     const char *digests)
+{
+	struct buffer setup = BUFFER_EMPTY;
+	uint32_t version = 0;
+	write_tool(&setup, arguments_of(backup), BACKUP_SETUP_JOB, node);
+	int code = register_setup(backup, &setup, &version);
+	if (code == EXIT_DONE) {
+		approve(backup,
+		        backup_format(backup, "%s %s %s", before, digests,
+		                      backup_approval_of(backup, buffer_slice(&setup))),
+		        PART_NOW);
+		approve(backup, before, PART_OTHERWISE);
+		code = backup_dispatch(backup, BACKUP_SETUP_JOB, version, WORDS(action));
+	}
+	buffer_finish(&setup);
+	return code;
 }
 
 /* The configuration in force is only replaced once the new one has opened its repository. */
 static int install_jobs(struct backup *backup, const char *node)
 {
-	struct buffer setup = BUFFER_EMPTY;
 	struct buffer tool = BUFFER_EMPTY;
 	struct buffer schedule = BUFFER_EMPTY;
-	uint32_t version = 0;
 	const char *before;
-	write_tool(&setup, arguments_of(backup), BACKUP_SETUP_JOB, node);
 	write_tool(&tool, arguments_of(backup), BACKUP_TOOL_JOB, node);
 	write_schedule(backup, &schedule, node);
 	const char *after = backup_format(backup, "%s %s", backup_approval_of(backup, buffer_slice(&schedule)),
@@ -243,22 +261,12 @@ static int install_jobs(struct backup *backup, const char *node)
 	int code = backup_query(backup, SETTING_VALUE, BACKUP_APPROVAL_SETTING, &before);
 	if (code == EXIT_DONE)
 		code = submit(backup, &schedule, REGISTRATION_CHECK);
+	if (code == EXIT_DONE && (code = run_setup(backup, node, "open", before, after)) != EXIT_DONE)
+		fprintf(stderr, "The configuration is unchanged.\n");
 	if (code == EXIT_DONE)
-		code = register_setup(backup, &setup, &version);
-	if (code == EXIT_DONE) {
-		approve(backup,
-		        backup_format(backup, "%s %s %s", before, after,
-		                      backup_approval_of(backup, buffer_slice(&setup))),
-		        PART_NOW);
-		approve(backup, before, PART_OTHERWISE);
-		if ((code = backup_dispatch(backup, BACKUP_SETUP_JOB, version, WORDS("open"))) != EXIT_DONE)
-			fprintf(stderr, "The configuration is unchanged.\n");
-		if (code == EXIT_DONE)
-			code = switch_jobs(backup, &tool, &schedule, after);
-	}
+		code = switch_jobs(backup, &tool, &schedule, after);
 	buffer_finish(&schedule);
 	buffer_finish(&tool);
-	buffer_finish(&setup);
 	return code;
 }
 
@@ -281,6 +289,23 @@ static int describe(struct backup *backup, const char *node)
 	return code;
 }
 
+/* A restored cluster takes none until `backup resume`. */
+static int take_first_backup(struct backup *backup)
+{
+	const char *complete;
+	bool paused = false;
+	int code = backup_query(backup, BACKUP_IS_COMPLETE, NULL, &complete);
+	if (code == EXIT_DONE)
+		code = backup_is_paused(backup, &paused);
+	if (code != EXIT_DONE || paused || complete[0] != '\0')
+		return code;
+	if ((code = backup_dispatch(backup, BACKUP_JOB, 0, NULL)) == EXIT_FAILED)
+		fprintf(stderr,
+		        "The configuration is stored, but the first backup has failed. Correct the cause, and run "
+		        "`clusterctl backup run`.\n");
+	return code;
+}
+
 static int configure(struct backup *backup)
 {
 	const struct arguments *arguments = arguments_of(backup);
@@ -296,9 +321,39 @@ static int configure(struct backup *backup)
 	if (code != EXIT_DONE)
 		return code;
 	parts_begin(context_of(backup));
-	warn_of_dropped_options(context_of(backup), BACKUP_JOB);
 	if ((code = install_jobs(backup, node)) != EXIT_DONE)
 		return code;
-	return describe(backup, node);
+	code = describe(backup, node);
+	return code != EXIT_DONE || flag_given(arguments, "--later") ? code : take_first_backup(backup);
 }
-BACKUP_HANDLER(backup_configure, configure)
+
+int run_backup_configure(struct context *context, const struct arguments *arguments)
+{
+	int code = backup_keep_options_in_force(context, arguments, &arguments);
+	return code != EXIT_DONE ? code : backup_with(context, arguments, configure);
+}
+
+static int try_password(struct backup *backup)
+{
+	struct context *context = context_of(backup);
+	const char *before;
+	int code = check_names(backup);
+	if (code == EXIT_DONE)
+		code = backup_query(backup, SETTING_VALUE, BACKUP_APPROVAL_SETTING, &before);
+	parts_begin(context);
+	if (code == EXIT_DONE && (code = run_setup(backup, NULL, "try-password", before, "")) == EXIT_DONE)
+		try_ask(context,
+		        REQUEST(set_setting, SetSetting, .name = unconst(BACKUP_APPROVAL_SETTING),
+		                .value = unconst(before)),
+		        NULL);
+	return code;
+}
+
+int backup_try_password(struct context *context, const char *secret)
+{
+	static const char *const none[FLAGS_MAX];
+	const struct arguments empty = {.command = &commands_backup.commands[0], .flags = none};
+	const struct arguments *arguments = with_option(context, &empty, "--password-secret", secret);
+	int code = backup_keep_options_in_force(context, arguments, &arguments);
+	return code != EXIT_DONE ? code : backup_with(context, arguments, try_password);
+}

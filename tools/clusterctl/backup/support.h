@@ -21,6 +21,15 @@ const struct arguments *arguments_of(struct backup *backup);
 /* Makes restic use the repository of the option --repository. */
 int backup_use_repository(struct backup *backup);
 
+/* ---- configure.c and kept_options.c ---- */
+
+#define BACKUP_DEFAULT_REQUEST \
+	"[\"take\",\"--keep-last=3\",\"--keep-daily=7\",\"--keep-weekly=4\",\"--keep-monthly=6\"]"
+extern const char *const backup_keep_options[]; /* it ends with NULL */
+/* The result has the options of `backup configure` that were typed, and those in force that were not. */
+int backup_keep_options_in_force(struct context *context, const struct arguments *typed,
+                                 const struct arguments **ret_merged);
+
 /* ---- restore.c ---- */
 
 #define STORE_FILE "extensions/store/store.db" /* in a data directory */

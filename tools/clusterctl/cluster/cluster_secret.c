@@ -1,16 +1,23 @@
 /* `clusterctl cluster-secret`: the three steps of a rotation, each of which edits a local secret file, and the state of
  * the members. A step that could cut off a member or lose a stored value is first checked against the cluster. */
 #include "ask.h"
+#include "local_backups.h"
 
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "net/secret_file.h"
+#include "os/file.h"
 #include "wire/crypto/keyring.h"
+#include "queries/backups.h"
 #include "queries/cluster.h"
 
+#include <errno.h>
 #include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #define OBSTACLES_SHOWN 10
+#define FORCED_TIMEOUT_MS 3000 /* --force also works without a cluster */
 
 struct cluster_state {
 	struct slice members; /* an array of objects */
@@ -123,6 +130,56 @@ static int check_step(struct context *context, const struct keyring *keyring, co
 	return obstacles != 0 ? EXIT_FAILED : EXIT_DONE;
 }
 
+/* Appends the ids of the backups and automatic snapshots that may have values which only this secret opens. */
+static int find_backups(struct context *context, const char *id, struct buffer *out)
+{
+	struct buffer rows = BUFFER_EMPTY;
+	struct json_writer json = {.out = &rows};
+	struct slice until, repository;
+	size_t count = 0;
+	int code = ask_row(context, SQL(SECRET_NEEDED_UNTIL, id), &until);
+	if (code != EXIT_DONE || until.size == 0 ||
+	    (code = ask_row(context, SQL(BACKUP_OBJECTS), &repository)) != EXIT_DONE)
+		return code;
+	json_begin_array(&json, NULL);
+	JSON_EACH (row, slice_of(cell_text(context, repository, 0)))
+		json_write_raw(&json, NULL, row);
+	code = local_backups_list(context, &json);
+	json_end_array(&json);
+	JSON_EACH (row, buffer_slice(&rows)) {
+		if (json_get_number(row, "time_ms") <= cell_number(until, 0) && count++ < OBSTACLES_SHOWN)
+			buffer_format(out, "\n  %s (%s)", json_keep(&context->arena, json_get(row, "id")),
+			              json_keep(&context->arena, json_get(row, "location")));
+	}
+	if (count > OBSTACLES_SHOWN)
+		buffer_format(out, "\n  and %zu more", count - OBSTACLES_SHOWN);
+	buffer_finish(&rows);
+	return code;
+}
+
+static int check_backups(struct context *context, const char *path, const char *id, bool force)
+{
+	struct buffer backups = BUFFER_EMPTY;
+	int code = need_client(context);
+	if (code == EXIT_DONE && force)
+		allow_time(context, FORCED_TIMEOUT_MS);
+	if (code == EXIT_DONE)
+		code = find_backups(context, id, &backups);
+	if (backups.size != 0)
+		print_error("without %s, the secrets and tokens in these backups may be unreadable:%s", id,
+		            buffer_string(&backups));
+	if (backups.size != 0 && !force) {
+		fprintf(stderr,
+		        "%s was not changed. Use --save FILE to keep the old secret, or --force to give it up.\n",
+		        path);
+		code = EXIT_FAILED;
+	}
+	if (force && code != EXIT_DONE)
+		print_error("so the backups that need %s are unknown; it is removed anyway", id);
+	buffer_finish(&backups);
+	return force ? EXIT_DONE : code;
+}
+
 /* --- editing the file --------------------------------------------------------------------------------------------- */
 
 static int load(const char *path, struct keyring *ret_keyring, struct error *error)
@@ -142,6 +199,35 @@ static int save(const char *path, const struct keyring *keyring, struct error *e
 	keyring_format(keyring, &text);
 	int code = secret_file_replace(path, buffer_slice(&text), error);
 	secret_file_forget(&text);
+	return code;
+}
+
+/* Never overwrites a file. A repeated command finds the secret there already. */
+static int save_old_secret(const char *path, const char *id, const char *to, struct error *error)
+{
+	struct keyring keyring;
+	struct stat of_path, of_copy;
+	size_t index = 0;
+	if (stat(to, &of_copy) == 0) {
+		bool is_other = stat(path, &of_path) == 0 &&
+		                (of_path.st_ino != of_copy.st_ino || of_path.st_dev != of_copy.st_dev);
+		bool has_it = load(to, &keyring, error) == 0 && is_other && find_key(&keyring, slice_of(id), &index);
+		keyring_finish(&keyring);
+		return has_it ? 0 : error_set(error, ERR_EXISTS, "%s exists; give --save the name of a new file", to);
+	}
+	int code = load(path, &keyring, error);
+	if (code == 0 && find_key(&keyring, slice_of(id), &index))
+		keyring_use(&keyring, index);
+	while (keyring.count > 1)
+		keyring_remove(&keyring, 1);
+	int file = code == 0 ? open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600) : -1;
+	if (code == 0 && file < 0)
+		code = error_set(error, ERR_IO, "cannot create %s: %s", to, strerror(errno));
+	if (file >= 0)
+		close(file);
+	if (file >= 0 && (code = save(to, &keyring, error)) != 0)
+		unlink(to);
+	keyring_finish(&keyring);
 	return code;
 }
 
@@ -200,6 +286,12 @@ static int run_step(struct context *context, const struct arguments *arguments, 
 		code = report(context);
 	if (code == EXIT_DONE && !flag_given(arguments, "--force"))
 		code = check_step(context, &keyring, path);
+	const char *copy = remove ? flag_value(arguments, "--save") : NULL;
+	if (code == EXIT_DONE && remove && copy == NULL)
+		code = check_backups(context, path, arguments->values[1], flag_given(arguments, "--force"));
+	if (code == EXIT_DONE && copy != NULL &&
+	    save_old_secret(path, arguments->values[1], copy, &context->error) != 0)
+		code = report(context);
 	if (code == EXIT_DONE && save(path, &keyring, &context->error) != 0)
 		code = report(context);
 	keyring_finish(&keyring);

@@ -180,7 +180,8 @@ static const struct command_line commands[] = {
 		.flags =
 			{
 				{"--force", NULL, NULL,
-                                 "do not ask the cluster whether this would cut off a member or lose a stored value"},
+                                 "remove it even if a member, a stored value or a backup needs it"},
+				{"--save", NULL, "FILE", "keep the old secret in this new file, for earlier backups"},
 			},
 		.run = run_cluster_secret_remove,
 		.takes_bytes = true,

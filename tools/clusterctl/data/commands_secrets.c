@@ -10,6 +10,8 @@ static const struct command_line commands[] = {
 		.example = "clusterctl secret put db <password.txt",
 		.values_min = 1,
 		.values_max = 1,
+		.flags = {{"--force", NULL, NULL,
+                           "replace the backup repository's password by one that does not open it"}},
 		.run = run_secret_put,
 	},
 	{
@@ -26,6 +28,7 @@ static const struct command_line commands[] = {
 		.example = "clusterctl secret delete db",
 		.values_min = 1,
 		.values_max = 1,
+		.flags = {{"--force", NULL, NULL, "delete it even if it is the backup repository's password"}},
 		.run = run_secret_delete,
 	},
 	{

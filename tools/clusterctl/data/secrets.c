@@ -1,6 +1,7 @@
 /* The commands for users' secrets. A value is read only from stdin, because a command line is visible to other users
  * and stays in the shell's history. */
 #include "ask.h"
+#include "backup/password.h"
 
 #include "base/text_file.h"
 #include "base/json_writer.h"
@@ -8,6 +9,7 @@
 #include "wire/crypto/user_secret.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <poll.h>
 #include <signal.h>
 #include <termios.h>
@@ -95,7 +97,57 @@ static bool check_name(const char *name)
 	return FAIL_WITH(false, "%s", error.text);
 }
 
-int put_secret_from_input(struct context *context, const char *name, const char *user)
+/* A node can use only a stored value, so the new password is first stored under another name. */
+static int check_password(struct context *context, const char *name, struct slice value)
+{
+	char trial[sizeof "cluster_backup_trial_" + 16];
+	snprintf(trial, sizeof trial, "cluster_backup_trial_%016" PRIx64, random_id());
+	if (try_send(context, REQUEST(put_secret, PutSecret, .name = trial), value) != 0)
+		return report(context);
+	int code = backup_try_password(context, trial);
+	try_ask(context, REQUEST(delete_secret, DeleteSecret, .name = trial), NULL);
+	if (code != EXIT_DONE)
+		print_error(
+			"%s is the password of the backup repository, and the new value has not opened it, so the "
+			"secret "
+			"is unchanged. Add the new password with `restic key add` first, or use --force to give up the "
+			"old one",
+			name);
+	return code;
+}
+
+static int tell_outcome(struct context *context, int code)
+{
+	if (code != 0)
+		return report(context);
+	const char *warning = json_keep(&context->arena, json_get(context->last_reply.payload, "warning"));
+	if (warning[0] != '\0')
+		print_error("warning: %s", warning);
+	return EXIT_DONE;
+}
+
+static void name_the_loss(const char *name, const char *change)
+{
+	print_error("%s was the password of the backup repository, and is %s; its backups can be read only with the "
+	            "old value",
+	            name, change);
+}
+
+/* The leader refuses with ERR_CONFLICT to change the password of the backup repository, unless the request has `force`. */
+static int put_secret(struct context *context, const char *name, struct slice value, bool force)
+{
+	int code = try_send(context, REQUEST(put_secret, PutSecret, .name = unconst(name)), value);
+	if (code != ERR_CONFLICT)
+		return tell_outcome(context, code);
+	if (!force && (code = check_password(context, name, value)) != EXIT_DONE)
+		return code;
+	code = ask_simple(context, REQUEST(put_secret, PutSecret, .name = unconst(name), .force = true), value);
+	if (code == EXIT_DONE && force)
+		name_the_loss(name, "replaced");
+	return code;
+}
+
+static int put_from_input(struct context *context, const char *name, const char *user, bool force)
 {
 	struct buffer value = BUFFER_EMPTY;
 	if (!check_name(name))
@@ -105,23 +157,35 @@ int put_secret_from_input(struct context *context, const char *name, const char 
 		return code;
 	code = read_value(name, user, &value, &context->error) != 0
 	               ? report(context)
-	               : ask_simple(context, REQUEST(put_secret, PutSecret, .name = unconst(name)),
-	                            buffer_slice(&value));
+	               : put_secret(context, name, buffer_slice(&value), force);
 	buffer_finish(&value);
 	return code;
 }
 
+int put_secret_from_input(struct context *context, const char *name, const char *user)
+{
+	return put_from_input(context, name, user, false);
+}
+
 int run_secret_put(struct context *context, const struct arguments *arguments)
 {
-	return put_secret_from_input(context, arguments->values[0], NULL);
+	return put_from_input(context, arguments->values[0], NULL, flag_given(arguments, "--force"));
 }
 
 int run_secret_delete(struct context *context, const struct arguments *arguments)
 {
-	if (!check_name(arguments->values[0]))
-		return EXIT_USAGE;
-	Clusterd__Wire__Request *request = REQUEST(delete_secret, DeleteSecret, .name = unconst(arguments->values[0]));
-	return ask_simple(context, request, SLICE(""));
+	const char *name = arguments->values[0];
+	int code = check_name(name) ? need_client(context) : EXIT_USAGE;
+	if (code != EXIT_DONE)
+		return code;
+	code = try_send(context, REQUEST(delete_secret, DeleteSecret, .name = unconst(name)), SLICE(""));
+	if (code != ERR_CONFLICT || !flag_given(arguments, "--force"))
+		return tell_outcome(context, code);
+	code = ask_simple(context, REQUEST(delete_secret, DeleteSecret, .name = unconst(name), .force = true),
+	                  SLICE(""));
+	if (code == EXIT_DONE)
+		name_the_loss(name, "deleted");
+	return code;
 }
 
 /* Prints the list like the result of a query, with readable times. */
