@@ -200,7 +200,7 @@ static void write_embedded(FILE *out, struct slice column)
 	free(text);
 }
 
-static char *format_event(const struct slice *columns, bool truncated, size_t *ret_size)
+static char *format_event(const char *cluster, const struct slice *columns, bool truncated, size_t *ret_size)
 {
 	char *text = NULL;
 	FILE *out = allocated(open_memstream(&text, ret_size));
@@ -212,6 +212,8 @@ static char *format_event(const struct slice *columns, bool truncated, size_t *r
 			write_embedded(out, columns[i]);
 		else
 			fwrite(columns[i].data, 1, columns[i].size, out);
+		if (i == 0) /* A recreated cluster numbers its events and instances from 1 again. */
+			fprintf(out, ",\"cluster\":\"%s\"", cluster);
 	}
 	fputs(truncated ? ",\"truncated\":true}" : "}", out);
 	if (ferror(out) != 0 || fclose(out) != 0)
@@ -220,24 +222,24 @@ static char *format_event(const struct slice *columns, bool truncated, size_t *r
 	return text;
 }
 
-static char *format_row(struct slice row, size_t size_max, size_t *ret_size)
+static char *format_row(const char *cluster, struct slice row, size_t size_max, size_t *ret_size)
 {
 	struct slice columns[COLUMNS];
 	struct slice column = {0};
 	for (size_t i = 0; i < COLUMNS; i++)
 		columns[i] = json_step(row, &column) ? column : SLICE("null");
-	char *text = format_event(columns, false, ret_size);
+	char *text = format_event(cluster, columns, false, ret_size);
 	if (*ret_size <= size_max)
 		return text;
 	free(text);
-	return format_event(columns, true, ret_size);
+	return format_event(cluster, columns, true, ret_size);
 }
 
 static bool produce(struct results *results, struct message *message)
 {
 	size_t size;
 	size_t size_max = message->is_too_large ? 0 : results->bridge->options.value_max;
-	char *text = message->row.data != NULL ? format_row(message->row, size_max, &size) : format_gap(message, &size);
+	char *text = message->row.data != NULL ? format_row(results->bridge->cluster_id, message->row, size_max, &size) : format_gap(message, &size);
 	struct output output = {TOPIC_RESULTS, message->key, {text, size}, NULL, &message->delivery};
 	if (connection_send(results->connection, &output))
 		message->state = SENT;

@@ -32,7 +32,7 @@ refused 1 "$work/own/missing.so does not exist" of a extension load missing
 must of a store put s first v
 for name in b c; do reload "$name" sync_interval=1d; done
 for name in a b c; do until_true "$name counts only the nodes with the store" counts "$name" a b c; done
-for name in b c; do must of "$name" status --wait; done # A read at `quorum` counts a new replica only after its first copy.
+for name in a b c; do must of "$name" status --wait; done # A read at `quorum` counts a new replica only after its first copy.
 must of a store put s k v --level all
 
 # Binary values

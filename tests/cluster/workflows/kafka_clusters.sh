@@ -144,6 +144,7 @@ until_true "a user and retention_count delete instances" query_is third "SELECT 
 mock up
 load third
 until_true "their events are published with their values and keys" grep -q '"result":1004,.*"instance_key":"echo1004"}' "$work/Results"
+has "and with the id of their cluster" "$(grep echo1004 "$work/Results")" "\"cluster\":\"$(id_of third)\""
 published() { [ "$(grep '"instance_key":"echo' "$work/Results" | sed 's/{"seq":\([0-9]*\).*/\1/' | sort -nu)" = "$seqs" ]; }
 until_true "none is missing" published
 same "and there is no gap but that of the restore" "$(grep '"gap"' "$work/Results" | grep -vc restored)" 0

@@ -129,9 +129,11 @@ static void told(void *context, const struct clusterd_subscriber_news *news)
 	case CLUSTERD_SUBSCRIBER_RESTARTED:
 		mark(printer, "restarted", news);
 		fprintf(stderr, "partition %u restarted\n", news->part);
-		if (!printer->collection && news->to != CLUSTERD_TIME_END) /* A collection's state comes again. */
-			print_error("warning: the end of the previous publisher's stream has not arrived, so its messages "
-			            "from epoch %" PRIu64 " on may be missing", news->from);
+		if (printer->collection || news->to == CLUSTERD_TIME_END) /* A collection's state comes again. */
+			break;
+		printer->has_gap = true;
+		print_error("warning: the end of the previous publisher's stream has not arrived, so its messages "
+		            "from epoch %" PRIu64 " on may be missing", news->from);
 		break;
 	case CLUSTERD_SUBSCRIBER_RESET:
 		shown_items_reset(&printer->shown, news->part);
@@ -239,7 +241,7 @@ static int subscribe(struct context *context, const struct arguments *arguments,
 	if (printer.error.code != 0)
 		return report_failure(context, &printer.error);
 	if (printer.has_gap && printer.markers.client == NULL)
-		return FAIL_WITH(EXIT_FAILED, "the output is incomplete, because epochs were missed; pass --markers to "
+		return FAIL_WITH(EXIT_FAILED, "the output may be incomplete, because of a gap; pass --markers to "
 		                              "accept gaps and have them in the output");
 	return EXIT_DONE;
 }
