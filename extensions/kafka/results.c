@@ -239,7 +239,8 @@ static bool produce(struct results *results, struct message *message)
 {
 	size_t size;
 	size_t size_max = message->is_too_large ? 0 : results->bridge->options.value_max;
-	char *text = message->row.data != NULL ? format_row(results->bridge->cluster_id, message->row, size_max, &size) : format_gap(message, &size);
+	char *text = message->row.data != NULL ? format_row(results->bridge->cluster_id, message->row, size_max, &size)
+	                                       : format_gap(message, &size);
 	struct output output = {TOPIC_RESULTS, message->key, {text, size}, NULL, &message->delivery};
 	if (connection_send(results->connection, &output))
 		message->state = SENT;

@@ -30,6 +30,7 @@
 #define COUNT_IN_RANGE(table) "(SELECT count(*) FROM (SELECT 1" IN_RANGE(table) " LIMIT ?3))"
 #define CHANGE_ROW "(?, ?, ?, ?, ?, ?, ?)"
 #define TWICE(rows) rows ", " rows
+#define NEWEST_IDEMPOTENCY_KEY "(SELECT max(id) FROM idempotency_key)"
 
 /* Whatever gives several rows has a total order. */
 static const char *const texts[STATEMENT_COUNT] = {
@@ -61,7 +62,7 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_INSTANCES_OPEN] = "SELECT id FROM pi_instance INDEXED BY pi_instance_finished"
 				     " WHERE finished_ms IS NULL AND id > ?1 ORDER BY id LIMIT ?2",
 	[STATEMENT_INSTANCES_EXPIRED] = "SELECT id FROM pi_instance INDEXED BY pi_instance_finished"
-					" WHERE finished_ms >= " OLDEST_NOT_KEPT " AND finished_ms < ?1 AND keep_id IS NULL"
+					" WHERE finished_ms >= " OLDEST_NOT_KEPT " AND finished_ms < ?1 AND" MAY_EXPIRE
 					" ORDER BY finished_ms, id",
 	[STATEMENT_INSTANCES_FINISHED] = "SELECT count(*) FROM pi_instance INDEXED BY pi_instance_finished"
 					 " WHERE finished_ms IS NOT NULL",
@@ -79,6 +80,8 @@ static const char *const texts[STATEMENT_COUNT] = {
 	PROBLEM_STATEMENTS(CODE_STATEMENT_TEXT)
 	RETENTION_STATEMENTS(CODE_STATEMENT_TEXT)
 	UNPUBLISHED_STATEMENTS(CODE_STATEMENT_TEXT)
+	HELD_STATEMENTS(CODE_STATEMENT_TEXT)
+	REMEMBERED_KEY_STATEMENTS(CODE_STATEMENT_TEXT)
 	[STATEMENT_QUEUE_JOIN] = "INSERT INTO queue_entry (instance, queue, position) VALUES (?1, ?2, ?3)",
 	[STATEMENT_QUEUE_LEAVE] = "DELETE FROM queue_entry WHERE instance = ?1",
 	[STATEMENT_QUEUE_FIRST] = "SELECT instance FROM queue_entry WHERE queue = ?1 ORDER BY position LIMIT 1",
@@ -165,8 +168,11 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_SESSIONS] = "SELECT " ROW_NAMES(SESSION_COLUMNS) " FROM session ORDER BY id",
 	[STATEMENT_IDEMPOTENCY_READ] = "SELECT " ROW_NAMES(IDEMPOTENCY_COLUMNS) " FROM idempotency_key WHERE key = ?1",
 	[STATEMENT_IDEMPOTENCY_INSERT] = "INSERT INTO idempotency_key" ROW_INSERT(IDEMPOTENCY_COLUMNS),
-	[STATEMENT_IDEMPOTENCY_EXPIRE] = "DELETE FROM idempotency_key WHERE id <= (SELECT min(id) + 1 FROM idempotency_key)"
-					 " AND (created_ms < ?1 OR id <= (SELECT max(id) FROM idempotency_key) - ?2)",
+	[STATEMENT_IDEMPOTENCY_EXPIRE] = "DELETE FROM idempotency_key WHERE id IN (SELECT id FROM idempotency_key ORDER BY id LIMIT 2)"
+					 " AND (created_ms < ?1 OR id <= " NEWEST_IDEMPOTENCY_KEY " - ?2)",
+	[STATEMENT_IDEMPOTENCY_TRIM] = "DELETE FROM idempotency_key WHERE id = " NEWEST_IDEMPOTENCY_KEY " - ?1 AND key GLOB '*.generated'",
+	[STATEMENT_IDEMPOTENCY_PURGE] = "DELETE FROM idempotency_key WHERE id IN (SELECT id FROM idempotency_key"
+					" WHERE id <= " NEWEST_IDEMPOTENCY_KEY " - ?1 ORDER BY id LIMIT 1024)",
 	[STATEMENT_TOKENS] = "SELECT " ROW_NAMES(TOKEN_COLUMNS) " FROM token ORDER BY name",
 	[STATEMENT_TOKEN_INSERT] = "INSERT INTO token" ROW_INSERT(TOKEN_COLUMNS),
 	[STATEMENT_TOKEN_DELETE] = "DELETE FROM token WHERE name = ?1",
@@ -379,8 +385,12 @@ static enum rows_needed rows_needed(enum statement_id id)
 	case STATEMENT_CHECKPOINT_READ:
 	case STATEMENT_CHECKPOINT_OMITS:
 	case STATEMENT_CHECKPOINT_DELETE:
-	case STATEMENT_GROUPS_OF_RANGE: /* for these two, see expiry_count */
+	case STATEMENT_GROUPS_OF_RANGE: /* for the rest, see expiry_count */
 	case STATEMENT_KEPT_BY:
+	case STATEMENT_IS_EXEMPT:
+	case STATEMENT_IS_HELD:
+	case STATEMENT_HOLDS_ANY:
+	case STATEMENT_FORKED_BEFORE:
 		return ROWS_NONE;
 	case STATEMENT_INSTANCES_EXPIRED:
 	case STATEMENT_GROUP_OLDEST:

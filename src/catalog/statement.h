@@ -11,12 +11,14 @@
 #include "catalog/tables/chunk_statements.h"
 #include "catalog/tables/code_statements.h"
 #include "catalog/tables/elections.h"
+#include "catalog/tables/held.h"
 #include "catalog/tables/jobs/job_statements.h"
 #include "catalog/tables/jobs/networks.h"
 #include "catalog/tables/jobs/services.h"
 #include "catalog/tables/key_buffer.h"
 #include "catalog/tables/operating_statements.h"
 #include "catalog/tables/problems.h"
+#include "catalog/tables/remembered_keys.h"
 #include "catalog/tables/retention.h"
 #include "catalog/tables/unpublished.h"
 #include "catalog/tables/stored_files.h"
@@ -72,6 +74,8 @@ enum statement_id {
 	PROBLEM_STATEMENTS(CODE_STATEMENT_ID)
 	RETENTION_STATEMENTS(CODE_STATEMENT_ID)
 	UNPUBLISHED_STATEMENTS(CODE_STATEMENT_ID)
+	HELD_STATEMENTS(CODE_STATEMENT_ID)
+	REMEMBERED_KEY_STATEMENTS(CODE_STATEMENT_ID)
 	STATEMENT_RANGE_COUNT,
 	STATEMENT_RANGE_CALLS,
 	STATEMENT_RANGE_HISTORY,
@@ -129,6 +133,8 @@ enum statement_id {
 	STATEMENT_IDEMPOTENCY_READ,
 	STATEMENT_IDEMPOTENCY_INSERT,
 	STATEMENT_IDEMPOTENCY_EXPIRE,
+	STATEMENT_IDEMPOTENCY_TRIM,
+	STATEMENT_IDEMPOTENCY_PURGE,
 	STATEMENT_TOKENS,
 	STATEMENT_TOKEN_INSERT,
 	STATEMENT_TOKEN_DELETE,

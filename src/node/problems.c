@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "catalog/tables/control.h"
+#include "catalog/tables/held.h"
 #include "catalog/tables/requests.h"
 #include "catalog/tables/retention.h"
 #include "coordinator/problems/notice.h"
@@ -73,6 +74,18 @@ static void take_early_expiry(void *list, struct slice workflow)
 	problem_add(list, PROBLEM_KEYS_EXPIRING, workflow,
 	            "`retention_count` has deleted instances with an idempotency key before `retention` had passed, "
 	            "so a repeated start would run again");
+}
+
+static int find_kept_failures(const struct node *node, struct problem_list *list)
+{
+	uint64_t bytes = 0;
+	int code = catalog_excess_held_bytes(node->catalog, &bytes);
+	if (code == 0 && bytes != 0)
+		problem_add(list, PROBLEM_FAILURES_KEPT, SLICE("cluster"),
+		            "failed instances take about %" PRIu64
+		            " MiB, which is over a tenth of the disk of the leader's catalog",
+		            bytes >> 20);
+	return code;
 }
 
 static void take_unhandled(void *list, struct slice workflow, uint64_t instance)
@@ -161,6 +174,8 @@ static int find_all(struct look *look)
 		code = find_outboxes(node, &look->found);
 	if (code == 0)
 		code = catalog_early_expiries(node->catalog, since, take_early_expiry, &look->found);
+	if (code == 0)
+		code = find_kept_failures(node, &look->found);
 	if (code == 0)
 		code = catalog_unhandled_since(node->catalog, since, take_unhandled, &look->found);
 	if (code == 0) /* Workflows are counted by the minute. */

@@ -35,6 +35,8 @@
 #define SQL_INSTANCE_OPTIONS "SELECT " INSTANCE_OPTION_COLUMNS ", worker_job || '@' || build, refusal" \
 	" FROM pi_instance WHERE id = CAST(?1 AS INTEGER)"
 #define SQL_KEEP_ID "SELECT " INSTANCE_NEWER_COLUMN("keep_id") " FROM pi_instance WHERE id = CAST(?1 AS INTEGER)"
+#define SQL_PURGEABLE "SELECT (SELECT count(*) FROM pi_instance WHERE held_by > 0 AND keep_id IS NULL" \
+	" AND finished_ms IS NOT NULL), (SELECT count(*) FROM remembered_key)"
 #define SQL_MOVES \
 	"SELECT json_group_array(json_object('time_ms', time_ms, 'from', detail ->> '$.from', 'to', detail ->> '$.build'))," \
 	" group_concat(coalesce('from ' || (detail ->> '$.from') || ' ', '') || 'to ' || (detail ->> '$.build') || ' at '" \

@@ -203,6 +203,8 @@ enum {
 	FEATURE_JOB_PROGRAMS = 12,    /* Every server has the view job_program. */
 	FEATURE_ELECTION_GROUPS = 12, /* A free election of a group goes to the node that leads the fewest. */
 	FEATURE_KAFKA_BRIDGE = 12,    /* Deletions fill unpublished_event, and `meta` has last_old_event. */
+	FEATURE_HELD_FAILURES = 12,   /* Retention leaves failed instances; see catalog/tables/held.h. */
+	FEATURE_LASTING_KEYS = 12,    /* No count deletes a key that a user has chosen. */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

@@ -25,6 +25,7 @@
 	X(CANCEL, WRITE, LEADER, WRITE, never, request_cancel, ) \
 	X(RETRY, WRITE, LEADER, WRITE, never, request_retry, ) \
 	X(FORK, WRITE, LEADER, WRITE, never, request_fork, .starts_work = true) \
+	X(PURGE, WRITE, LEADER, ADMIN, never, request_purge, .frees_space = true, .audit = {"workflow purge", NULL}) \
 	X(ACKNOWLEDGE_PROBLEM, WRITE, LEADER, WRITE, never, request_acknowledge_problem, \
 	  .frees_space = true, .audit = {"problems acknowledge", "subject"}) \
 	X(SET_QUEUE_LIMIT, WRITE, LEADER, WRITE, never, request_set_queue_limit, .audit = {"queue limit", "pattern"}) \

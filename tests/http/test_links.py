@@ -155,6 +155,13 @@ class Links(CodeTest):
         self.assertGreaterEqual(time.time() * 1000, brief["expires_ms"])
         self.assertEqual(self.use("GET", brief["url"]).json["detail"], "the link has expired")
 
+    def test_only_a_read_link_expires_without_a_ttl(self) -> None:
+        path, year_9999 = self.plain(), 253402300799000
+        self.assertLess(self.node.post(f"{path}/links")["expires_ms"], (time.time() + 86401) * 1000)
+        for link in self.node.post(f"{path}/links", {"signal": "go"}), self.node.post("/v1/workflows/Hook/links"):
+            self.assertEqual(link["expires_ms"], year_9999)
+            self.assertEqual(self.use("GET", link["url"]).json["expires_ms"], year_9999)
+
     def test_revoking(self) -> None:
         worker, path = self.begin()
         one = self.node.post(f"{path}/links")

@@ -196,6 +196,22 @@ class SmallDisks(FileTest):
         self.run_ok("job", "files", job, "--delete")
         until(lambda: not self.node.sql(query) and shutil.disk_usage(self.node.directory).free > 125 << 20)
 
+    def test_failed_instances_are_a_problem_and_a_purge_works_on_a_full_disk(self):
+        self.use(self.small("only"))
+        self.node.post("/v1/definitions", 'workflow Pay(note: Text) -> Text { fail("declined") }')
+        start = "/v1/workflows/Pay/instances"
+
+        def problem(kind):
+            return self.run_ok("sql", f"SELECT cause FROM problem WHERE kind = '{kind}'")
+
+        while self.node.request("POST", start, {"note": "x" * 900_000}).status < 300:
+            pass
+        until(lambda: "failed instances take" in problem("failures_kept"))
+        until(lambda: "clusterctl workflow purge" in problem("disk_full"))
+        self.run_ok("workflow", "purge", "--force")
+        until(lambda: "failed instances take" not in problem("failures_kept"))
+        until(lambda: self.node.request("POST", start, {"note": ""}).status < 300)
+
     def test_the_old_copy_of_a_volume_is_to_be_deleted(self):
         self.pair("old")
         self.run_ok("node", "drain", "old-large")

@@ -124,8 +124,10 @@ def test_a_file_may_have_any_name_and_clusterctl_saves_it_inside_the_directory(t
         for name in "", ".", "..", "/", "a/..":
             with pytest.raises(clusterd.Error, match=f"cannot save the File {name!r}"):
                 node.client.run(read, {**stored, "name": name})
-        for gone in {"name": "a/b", "size": 5, "sha256": "ab" * 32}, {"name": "", "size": -1, "sha256": "?"}:
-            assert node.client.run(rename, gone, ["c", ".."]) == [{**gone, "name": "c"}, {**gone, "name": ".."}]
+        with pytest.raises(clusterd.Error, match="upload"):
+            node.client.start(rename, {"name": "a/b", "size": 5, "sha256": "ab" * 32}, [])
+        odd = {"name": "", "size": -1, "sha256": "?"}
+        assert node.client.run(rename, odd, ["c", ".."]) == [{**odd, "name": "c"}, {**odd, "name": ".."}]
         program = Path(os.environ["CLUSTERD_PROGRAM"]).parents[2] / "tools/clusterctl/clusterctl"
         names = json.dumps(["may/a", "../../b", f"{tmp_path}/c", "june/a"])
         workflow = [program, "--data-dir", node.directory, "workflow"]

@@ -253,7 +253,7 @@ static bool empty(struct sim *sim)
 		return false;
 	for (uint32_t i = 0; i < sim->server_count; i++) {
 		if (server_has_log(sim->servers[i]) && (catalog_finished_before(sim->servers[i]->catalog, MSEC_NEVER) != 0 ||
-		                                       catalog_jobs_finished_before(sim->servers[i]->catalog, MSEC_NEVER) != 0))
+		                                       catalog_jobs_finished_before(sim->servers[i]->catalog, MSEC_NEVER, true) != 0))
 			return false;
 		if (server_has_log(sim->servers[i]))
 			catalog_problems(sim->servers[i]->catalog, find_ending_problem, &ending);

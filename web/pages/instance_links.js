@@ -23,13 +23,14 @@ const revokeDialog = (view, id) =>
 export function links(view, id) {
   if (!canChange()) return ui.card(null, ui.empty("key", "This login is read-only", "A link needs the role write."));
   const signal = h("input", { autocomplete: "off", placeholder: "Optional" });
-  const ttl = h("input", { autocomplete: "off", required: true, value: "24h" });
+  const ttl = h("input", { autocomplete: "off", placeholder: "Optional" });
   const created = h("div", { class: "stack created-link" });
   const submit = async () => {
-    const body = JSON.stringify({ ttl: ttl.value.trim(), signal: signal.value.trim() || undefined });
+    const body = JSON.stringify({ ttl: ttl.value.trim() || undefined, signal: signal.value.trim() || undefined });
     const { url, kind, expires_ms } = await post(`instances/${id}/links`, body);
-    const until = timestamp(expires_ms).slice(0, 19);
-    replace(created, codeBlock(url, "text"), ui.muted(`This ${kind} link is shown only now, and expires at ${until}.`));
+    const lasts = kind === "signal" && !ttl.value.trim();
+    const until = lasts ? "when the workflow ends" : `at ${timestamp(expires_ms).slice(0, 19)}`;
+    replace(created, codeBlock(url, "text"), ui.muted(`This ${kind} link is shown only now, and expires ${until}.`));
   };
   const hint =
     "A link with a signal can only send that signal. One without reads the state, published values and streams.";

@@ -599,7 +599,7 @@ class Context:
         """Makes a URL with which anybody can send this instance the signal `name`, by a POST without a token.
 
         Args:
-            ttl: For how long it works, in seconds or as a timedelta. Default: 24 hours.
+            ttl: For how long it works, in seconds or as a timedelta. Default: until the instance ends.
             key: The key of the signal, as for Client.signal.
 
         Returns:

@@ -55,6 +55,11 @@ _transports: weakref.WeakSet[Transport] = weakref.WeakSet()
 _deadline = contextvars.ContextVar("clusterd_deadline", default=math.inf)
 
 
+def generated_key() -> str:
+    """An idempotency key that only this call's retries use. Its ending lets a busy cluster forget it early."""
+    return os.urandom(16).hex() + ".generated"
+
+
 def quote(segment: str | int) -> str:
     text = str(segment)
     return text if not text or (text.isascii() and text.isalnum()) else urllib.parse.quote(text, safe="")
@@ -544,7 +549,7 @@ class Transport:
         wait: float = 0.0,
     ) -> Any:
         """Sends a request that changes something. Its idempotency key makes it take effect once."""
-        return self.request(method, path, body, {"Idempotency-Key": os.urandom(16).hex(), **(headers or {})}, wait=wait)
+        return self.request(method, path, body, {"Idempotency-Key": generated_key(), **(headers or {})}, wait=wait)
 
 
 class Outage:

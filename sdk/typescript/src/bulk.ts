@@ -1,5 +1,4 @@
 // Applies an action to all instances that match a filter, one page at a time, and starts many instances.
-import { randomUUID } from "node:crypto";
 import { checkOptions } from "./definitions.js";
 import { ApiError } from "./errors.js";
 import {
@@ -11,7 +10,7 @@ import {
   type ListOptions,
   type StartManyOptions,
 } from "./options.js";
-import { route, withQuery, type Transport } from "./transport.js";
+import { generatedKey, route, withQuery, type Transport } from "./transport.js";
 import { pack, type Warn } from "./values.js";
 
 const BATCH_STARTS = 1000;
@@ -70,7 +69,7 @@ export async function bulk(
     throw new TypeError("bulk() needs a filter, or the option everything");
   if (action === "signal" && !options.signal) throw new TypeError('bulk("signal") needs the option signal');
   const body = pack({ ...options.signal, from: options.fromRef, force: options.force }, "the signal", warn);
-  const headers = idempotency(action === "signal" ? (options.idempotencyKey ?? randomUUID()) : undefined);
+  const headers = idempotency(action === "signal" ? (options.idempotencyKey ?? generatedKey()) : undefined);
   const result: BulkResult = { done: [], skipped: [], refused: {}, forks: {} };
   // With this cursor, a first page that has to be repeated leaves out what it has started itself.
   const count = { method: "GET", path: withQuery("/v1/instance-counts", { ...query, action }) };

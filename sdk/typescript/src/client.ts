@@ -444,7 +444,7 @@ export class Client extends Transfers {
 
   /**
    * Returns a URL for webhooks. Each POST starts the workflow with the argument `request`, which has the body and the headers.
-   * @param options `ttlMs` is a year by default. With `credentials`, the headers include Authorization and Cookie.
+   * @param options Without `ttlMs`, it does not expire. With `credentials`, the headers include Authorization and Cookie.
    */
   async startLink(
     workflow: string | Workflow<never>,

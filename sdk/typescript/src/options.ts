@@ -67,7 +67,7 @@ export interface RequestOptions extends SignalOptions {
 }
 
 export interface LinkOptions {
-  /** The link expires after this time. The default is 24 hours. */
+  /** The link expires after this time. By default, a read link lasts 24 hours, and a signal link as long as its instance. */
   ttlMs?: number;
   /** Selects the wait with this key in the workflow. */
   key?: unknown;

@@ -36,6 +36,9 @@ export const interruption = new AsyncLocalStorage<AbortSignal>();
 /** A connection failed, or a node was silent for too long. */
 export class NetworkError extends ClusterdError {}
 
+/** An idempotency key that only one call's retries use. Its ending lets a busy cluster forget it early. */
+export const generatedKey = (): string => `${randomUUID()}.generated`;
+
 export interface Request {
   method: string;
   path: string;
@@ -521,7 +524,7 @@ export class Transport {
     let { body } = request;
     if (typeof body === "string" && !this.#test?.serve)
       body = await this.coder.sealRequest(request.path, body, request.isWrapped);
-    return this.request({ ...request, body, headers: { "idempotency-key": randomUUID(), ...request.headers } });
+    return this.request({ ...request, body, headers: { "idempotency-key": generatedKey(), ...request.headers } });
   }
 }
 

@@ -15,7 +15,7 @@ static const char tables_sql[] =
 	"SELECT name, EXISTS (SELECT 1 FROM pragma_table_info(s.name) WHERE name = 'instance') FROM sqlite_schema AS s"
 	" WHERE type = 'table' AND name NOT GLOB 'sqlite_*' AND name NOT IN ('kv_change', 'file', 'private_file', 'unit',"
 	" 'pi_history', 'session', 'allocation', 'definition_reference', 'stored_file', 'file_owner',"
-	" 'pi_usage', 'step_result', 'incomplete_task') ORDER BY name";
+	" 'pi_usage', 'step_result', 'incomplete_task', 'remembered_key') ORDER BY name";
 
 /* The hash in the source of a job is that of its program, which an active job keeps. */
 #define KEPT_DEFINITIONS "SELECT NULL, name, 0, * FROM process WHERE kind <> 'job'" \
@@ -110,18 +110,6 @@ struct search {
 	const char *table;
 };
 
-static bool is_file_value(struct slice object)
-{
-	struct slice key, value;
-	struct json_iterator members;
-	int count = 0;
-	if (object.size == 0)
-		return false;
-	for (json_iterate(&members, object); json_next(&members, &key, &value);)
-		count += !json_key_equal(key, SLICE("mode"));
-	return count == 3 && json_member(object, SLICE("name"), &value) && json_kind(value) == JSON_STRING;
-}
-
 static bool is_large_value(struct slice text, struct slice object)
 {
 	if (object.size == 0)
@@ -159,9 +147,10 @@ static int report_mention(const struct search *search, sqlite3_stmt *row, struct
 		.instance = column_number(row, ROW_INSTANCE),
 		.owner = column_text(row, ROW_OWNER),
 	};
-	reference.intermediate = column_number(row, ROW_INTERMEDIATE) != 0 && !is_large_value(text, reference.object);
-	reference.required = reference.size != FILE_SIZE_UNKNOWN && strcmp(search->table, "kv") != 0 &&
-	                     is_file_value(reference.object);
+	bool is_large = is_large_value(text, reference.object);
+	reference.intermediate = column_number(row, ROW_INTERMEDIATE) != 0 && !is_large;
+	reference.required = is_large && reference.size != FILE_SIZE_UNKNOWN &&
+	                     (strcmp(search->table, "pi_instance") == 0 || strcmp(search->table, "pi_call") == 0);
 	if (!reference.intermediate || search->is_released == NULL)
 		return report(search, &reference);
 	bind_number(search->is_released, 1, reference.instance);

@@ -13,7 +13,7 @@ struct file_reference {
 	uint64_t size; /* may be FILE_SIZE_UNKNOWN unless it is required */
 	bool recorded; /* in stored_file, and not forgotten */
 	/* The file is lost if no node has it. Without a row in stored_file, as in the catalog of an earlier release, that
-	 * holds for attachments, and for File values in compact JSON outside keys. */
+	 * holds only for attachments and for large arguments and results. Any other mention may never have been uploaded. */
 	bool required;
 	bool intermediate; /* releasing the files of its instance drops this reference */
 	const char *table;

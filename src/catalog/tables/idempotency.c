@@ -1,4 +1,4 @@
-/* Reads and writes the table idempotency_key. Its ids are consecutive, so old rows are found without an index. */
+/* Reads and writes the table idempotency_key. Each row takes the next id, so old rows are found without an index. */
 #include "catalog/tables/idempotency.h"
 
 #include "catalog/statement.h"
@@ -26,10 +26,19 @@ int catalog_idempotency_read(struct catalog *catalog, struct slice key, struct b
 }
 
 int catalog_idempotency_insert(struct catalog *catalog, const struct catalog_idempotency *row, msec expired_before,
-                               uint64_t kept)
+                               uint64_t kept, bool counts_all)
 {
 	int result = STATEMENT_RUN(catalog, STATEMENT_IDEMPOTENCY_INSERT, ROW_VALUES(IDEMPOTENCY_COLUMNS));
+	if (result == 0 && !counts_all)
+		result = STATEMENT_RUN(catalog, STATEMENT_IDEMPOTENCY_TRIM, sql_number(kept));
 	if (result != 0)
 		return result;
-	return STATEMENT_RUN(catalog, STATEMENT_IDEMPOTENCY_EXPIRE, sql_number(expired_before), sql_number(kept));
+	return STATEMENT_RUN(catalog, STATEMENT_IDEMPOTENCY_EXPIRE, sql_number(expired_before),
+	                     sql_number(counts_all ? kept : INT64_MAX));
+}
+
+int catalog_idempotency_purge(struct catalog *catalog, uint64_t kept)
+{
+	int result = STATEMENT_RUN(catalog, STATEMENT_IDEMPOTENCY_PURGE, sql_number(kept));
+	return result != 0 ? result : sqlite3_changes(catalog->database);
 }

@@ -15,9 +15,11 @@ struct catalog_idempotency { ROW_MEMBERS(IDEMPOTENCY_COLUMNS) };
 /* Returns 1 if the key is known, 0 if not, or an ERR_ code. The slices of the row point into `storage`. */
 int catalog_idempotency_read(struct catalog *catalog, struct slice key, struct buffer *storage,
                              struct catalog_idempotency *ret_row);
-/* Adds a row. Also deletes up to two of the oldest rows, if they were created before `expired_before` or are not among
- * the newest `kept`. */
+/* Adds a row. Also deletes up to two of the oldest rows, if they were created before `expired_before`. A row that is no
+ * longer among the newest `kept` is deleted if its key ends with ".generated", or with `counts_all`. */
 int catalog_idempotency_insert(struct catalog *catalog, const struct catalog_idempotency *row, msec expired_before,
-                               uint64_t kept);
+                               uint64_t kept, bool counts_all);
+/* Deletes some rows that are not among the newest `kept`. Returns their number, or an ERR_ code. */
+int catalog_idempotency_purge(struct catalog *catalog, uint64_t kept);
 
 #endif

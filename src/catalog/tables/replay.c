@@ -70,9 +70,8 @@ static int expire_batch(struct catalog *catalog, uint64_t instance, msec before,
 {
 	sqlite3_stmt *statement;
 	uint64_t last[2] = {0, 0}; /* seq, ref */
-	uint64_t keep_id = 0;
-	int result = catalog_kept_by(catalog, instance, &keep_id);
-	if (keep_id != 0) {
+	int result = catalog_is_exempt(catalog, instance);
+	if (result == 1) {
 		(*rows)--;
 		return run(catalog, STATEMENT_CHECKPOINT_KEEP, instance, 0, 0);
 	}

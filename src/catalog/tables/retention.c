@@ -62,7 +62,7 @@ void catalog_forget_expiry_groups(struct catalog *catalog)
 	}
 }
 
-/* A pending row has neither keep_id nor scoped_key, because setting them writes the row. */
+/* A pending row has no keep_id, held_by or scoped_key, because setting them writes the row. */
 int expiry_count(struct catalog *catalog, uint64_t first, uint64_t last, int sign)
 {
 	sqlite3_stmt *statement;

@@ -1,11 +1,12 @@
 /* Which finished instances retention may delete.
  *
  * pi_instance.keep_id exempts an instance. It has the id that a user has asked to keep: the instance's own, or that of
- * its nearest such ancestor. The other finished instances form groups, which the index pi_instance_expiry orders by age.
+ * its nearest such ancestor. So does held_by (held.h).
+ * The other finished instances form groups, which the index pi_instance_expiry orders by age.
  * Those without a key are the group with an empty name, and those with a key are grouped by workflow.
  * The idempotency key of a scoped token is private and does not become the `key`; scoped_key marks such an instance.
  *
- * The table early_expiry has the last time at which `retention_count` deleted an instance of a workflow's group. */
+ * Until FEATURE_LASTING_KEYS, the table early_expiry has the last time at which `retention_count` deleted a key of a workflow. */
 #ifndef CLUSTERD_CATALOG_RETENTION_H
 #define CLUSTERD_CATALOG_RETENTION_H
 
@@ -15,18 +16,17 @@
 
 /* clang-format off */
 #define EXPIRY_GROUP "CASE WHEN key IS NULL AND scoped_key IS NULL THEN '' ELSE process END"
-#define MAY_EXPIRE " finished_ms IS NOT NULL AND keep_id IS NULL"
+#define MAY_EXPIRE " finished_ms IS NOT NULL AND keep_id IS NULL AND held_by IS NULL"
 #define FROM_GROUPS " FROM pi_instance INDEXED BY pi_instance_expiry WHERE" MAY_EXPIRE
 /* A search by age starts here, so that it does not pass all kept instances each time. */
 #define OLDEST_NOT_KEPT \
-	"iif(NOT EXISTS (SELECT 1 FROM pi_instance INDEXED BY pi_instance_kept WHERE keep_id IS NOT NULL), 0," \
+	"iif(NOT EXISTS (SELECT 1 FROM pi_instance INDEXED BY pi_instance_kept WHERE keep_id IS NOT NULL)" \
+	" AND NOT EXISTS (SELECT 1 FROM pi_instance INDEXED BY pi_instance_held WHERE held_by IS NOT NULL), 0," \
 	" (WITH RECURSIVE each(name) AS (SELECT '' UNION ALL SELECT (SELECT " EXPIRY_GROUP FROM_GROUPS \
 	"  AND " EXPIRY_GROUP " > name ORDER BY 1 LIMIT 1) FROM each WHERE name IS NOT NULL)" \
 	" SELECT min((SELECT finished_ms" FROM_GROUPS " AND " EXPIRY_GROUP " = name ORDER BY 1 LIMIT 1)) FROM each))"
-/* This reads only two indexes, however many rows it passes. */
 #define IN_ORDER_OF_AGE(side, direction) "SELECT finished_ms, id FROM pi_instance INDEXED BY pi_instance_finished" \
-	" WHERE (finished_ms, id) " side " (?1, ?2) AND +id NOT IN (SELECT id FROM pi_instance INDEXED BY pi_instance_kept" \
-	" WHERE keep_id IS NOT NULL) ORDER BY finished_ms" direction ", id" direction " LIMIT 1 OFFSET ?3"
+	" WHERE (finished_ms, id) " side " (?1, ?2) AND" MAY_EXPIRE " ORDER BY finished_ms" direction ", id" direction " LIMIT 1 OFFSET ?3"
 #define RETENTION_STATEMENTS(X) \
 	X(STATEMENT_NTH_NEWER, IN_ORDER_OF_AGE(">=", "")) \
 	X(STATEMENT_NTH_OLDER, IN_ORDER_OF_AGE("<", " DESC")) \

@@ -61,6 +61,8 @@ static const char *const updates[] = {
 	" WHERE " RECENT " AND (started_ms > ?1 OR finished_ms > ?1)",
 	"UPDATE unpublished_event SET" EVENT(time_ms) "," EVENT(finished_ms) " WHERE finished_ms > ?1",
 	"UPDATE early_expiry SET" EVENT(time_ms) " WHERE time_ms > ?1",
+	"UPDATE pi_instance SET" EVENT(forked_ms) " WHERE forked_ms > ?1",
+	"UPDATE remembered_key SET" EVENT(finished_ms) " WHERE finished_ms > ?1",
 	"UPDATE unhandled_signal SET" EVENT(time_ms) " WHERE time_ms > ?1",
 	"UPDATE OR REPLACE rate_window SET" EVENT(time_ms) " WHERE time_ms > ?1",
 	"UPDATE OR REPLACE rate_value_window SET" EVENT(time_ms) " WHERE time_ms > ?1",

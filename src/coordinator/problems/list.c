@@ -29,6 +29,9 @@ static const struct kind {
 	[PROBLEM_KEYS_EXPIRING] = {"keys_expiring", false, true,
 		"Raise the setting `retention_count`, or lower `retention` to the time for which keys must last. "
 		"See: clusterctl setting list"},
+	[PROBLEM_FAILURES_KEPT] = {"failures_kept", false, true,
+		"Retry or delete the instances in `clusterctl workflow list --state failed`. To delete all of them, run: "
+		"clusterctl workflow purge"},
 	[PROBLEM_SIGNAL_UNHANDLED] = {"signal_unhandled", false, true,
 		"Correct the workflow, and send the signals again. For their names and the causes, see the events "
 		"signal_unhandled in: clusterctl workflow history $I"},

@@ -198,6 +198,9 @@ int command_execute(struct machine *machine, const Log__Entry *command, struct a
 	case COMMAND_FORK:
 	case COMMAND_PAUSE_PROCESS:
 		return execute_operation(machine, command, ret_answer, error);
+	case COMMAND_PURGE:
+		code = apply_purge(machine, ret_answer);
+		break;
 	case COMMAND_SIGNAL:
 		return apply_signal_or_warn(machine, command, ret_answer, error);
 	case COMMAND_QUEUE_LIMIT:

@@ -49,5 +49,6 @@ int idempotency_record(struct machine *machine, const Log__Entry *command, const
 	if (answer->text != NULL && (command_kind(command) != COMMAND_START || answer->existed))
 		row.text = text_slice(answer->text);
 	msec before = machine_time_before(machine, machine->now, IDEMPOTENCY_KEPT_MS);
-	return catalog_idempotency_insert(machine->catalog, &row, before, IDEMPOTENCY_KEPT_COUNT);
+	return catalog_idempotency_insert(machine->catalog, &row, before, IDEMPOTENCY_KEPT_COUNT,
+	                                  machine->version < FEATURE_LASTING_KEYS);
 }

@@ -197,6 +197,12 @@ int register_unit(struct machine *machine, const Log__Entry *command, struct reg
 int register_command(struct machine *machine, const Log__Entry *command, bool dry_run,
                      struct registration *ret_registration, struct buffer *diagnostics, struct error *error);
 
+/* retention.c. Call the first when the row of an instance says that it has ended. */
+int retention_note_end(struct machine *machine, uint64_t id, bool has_failed);
+/* Deletes a finished instance and frees its key. Call machine_flush first. */
+int retention_delete(struct machine *machine, uint64_t id);
+int apply_purge(struct machine *machine, struct answer *ret_answer);
+
 /* parts.c */
 /* As command_execute, with the command's parts. */
 int parts_execute(struct machine *machine, const Log__Entry *command, struct answer *ret_answer, struct error *error);

@@ -1,6 +1,7 @@
 #include "coordinator/state/instances/control.h"
 
 #include "catalog/event_queries.h"
+#include "catalog/tables/held.h"
 #include "catalog/tables/retention.h"
 #include "coordinator/state/cluster/internal.h"
 #include "coordinator/state/cluster/problems.h"
@@ -556,6 +557,7 @@ int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const 
 	bool gains_unreadable = machine->version < FEATURE_UNREADABLE_FIELDS &&
 	                        command->machine_version >= FEATURE_UNREADABLE_FIELDS;
 	bool gains_bridge = machine->version < FEATURE_KAFKA_BRIDGE && command->machine_version >= FEATURE_KAFKA_BRIDGE;
+	bool gains_holds = machine->version < FEATURE_HELD_FAILURES && command->machine_version >= FEATURE_HELD_FAILURES;
 	if (machine->version < FEATURE_NORMAL_TEXT && command->machine_version >= FEATURE_NORMAL_TEXT)
 		machine->last_old_job = machine->next_job - 1;
 	if (machine->version < FEATURE_CONTAINERS && command->machine_version >= FEATURE_CONTAINERS)
@@ -579,6 +581,8 @@ int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const 
 		noted = catalog_meta_set_number(machine->catalog, META_LAST_LENIENT_UNIT, machine->next_unit - 1);
 	if (noted == 0 && gains_bridge && machine->history_seq > 0)
 		noted = catalog_meta_set_number(machine->catalog, META_LAST_OLD_EVENT, machine->history_seq);
+	if (noted == 0 && gains_holds)
+		noted = catalog_hold_all_failed(machine->catalog, machine->now);
 	if (noted != 0)
 		return error_set(error, noted, "the catalog cannot be written: %s", catalog_error(machine->catalog));
 	if (command_kind(command) == COMMAND_OPEN_SESSION) {

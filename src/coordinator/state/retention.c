@@ -1,11 +1,17 @@
 /* Deletes the finished instances, jobs and history that the retention settings no longer cover. */
 #include "base/memory.h"
+#include "catalog/tables/control.h"
+#include "catalog/tables/held.h"
+#include "catalog/tables/idempotency.h"
 #include "catalog/tables/jobs/job_history.h"
+#include "catalog/tables/remembered_keys.h"
 #include "catalog/tables/replay.h"
 #include "catalog/tables/retention.h"
 #include "catalog/tables/step_results.h"
 #include "catalog/tables/unpublished.h"
 #include "coordinator/state/cluster/access.h"
+#include "coordinator/state/idempotency.h"
+#include "coordinator/state/instances/control.h"
 #include "coordinator/state/instances/internal.h"
 #include "coordinator/state/jobs/internal.h"
 
@@ -13,6 +19,7 @@
 #include <stdlib.h>
 
 #define EXPIRE_AT_ONCE 256
+#define PURGE_AT_ONCE 16
 #define EXPIRE_HISTORY_AT_ONCE 4096 /* rows that a checkpoint covers */
 
 static msec retained_from(const struct machine *machine, msec now)
@@ -172,8 +179,10 @@ static int expire_excess(struct machine *machine)
 		const struct share *one = &excess.shares[i];
 		if (one->taken == 0)
 			continue;
-		code = expire_group(machine, one->workflow, one->taken);
-		code = code != 0 ? code : catalog_early_expiry_put(machine->catalog, one->workflow, machine->now);
+		code = machine->version >= FEATURE_LASTING_KEYS
+		               ? catalog_keys_remember(machine->catalog, one->workflow, one->taken, value_hash)
+		               : catalog_early_expiry_put(machine->catalog, one->workflow, machine->now);
+		code = code != 0 ? code : expire_group(machine, one->workflow, one->taken);
 	}
 	mem_free(excess.shares);
 	return code;
@@ -195,9 +204,66 @@ static int expire_instances(struct machine *machine, msec before)
 	return has_old != 0 ? has_old : expire_excess(machine);
 }
 
+static int release(struct machine *machine, uint64_t id)
+{
+	int code = catalog_unhold(machine->catalog, id);
+	return code != 0 ? code : catalog_release_descendants(machine->catalog, id);
+}
+
+/* A failed instance whose fork is old enough is itself older, so the same command deletes it. */
+static int release_forked(struct machine *machine, msec before)
+{
+	uint64_t id = 0;
+	int code = 0;
+	for (int i = 0; i < EXPIRE_AT_ONCE && code == 0; i++) {
+		if ((code = catalog_forked_before(machine->catalog, before, &id)) != 0 || id == 0)
+			break;
+		code = release(machine, id);
+	}
+	return code;
+}
+
+int retention_note_end(struct machine *machine, uint64_t id, bool has_failed)
+{
+	if (machine->version < FEATURE_HELD_FAILURES)
+		return 0;
+	if (has_failed)
+		return catalog_hold_failed(machine->catalog, id);
+	return machine->code.links != LINKS_NONE ? catalog_release_descendants(machine->catalog, id) : 0;
+}
+
+int retention_delete(struct machine *machine, uint64_t id)
+{
+	int code = machine->version >= FEATURE_KAFKA_BRIDGE ? catalog_unpublished_keep(machine->catalog, id) : 0;
+	if (code == 0 && (code = release(machine, id)) == 0)
+		code = catalog_key_forget(machine->catalog, id);
+	return code < 0 ? code : note_deleted(machine, catalog_instance_delete(machine->catalog, id));
+}
+
+/* Each command deletes little, because the disk may be full. The response counts what it has deleted. */
+int apply_purge(struct machine *machine, struct answer *ret_answer)
+{
+	uint64_t id = 0, deleted = 0;
+	int code = machine_flush(machine);
+	while (code == 0 && deleted < PURGE_AT_ONCE && (code = catalog_next_to_purge(machine->catalog, &id)) == 0 &&
+	       id != 0) {
+		code = retention_delete(machine, id);
+		deleted++;
+	}
+	if (code == 0 && deleted == 0)
+		code = catalog_remembered_expire(machine->catalog, MSEC_NEVER);
+	if (code == 0 && deleted == 0)
+		code = catalog_idempotency_purge(machine->catalog, IDEMPOTENCY_KEPT_COUNT);
+	if (code < 0)
+		return code;
+	ret_answer->number = deleted + (uint64_t)code;
+	return 0;
+}
+
 int machine_has_expired(struct machine *machine, msec now)
 {
 	msec before = retained_from(machine, now);
+	uint64_t forked = 0;
 	int found = machine_exceeds_count(machine, machine->settings.retention_count);
 	if (found == 0)
 		found = catalog_finished_before(machine->catalog, before);
@@ -205,6 +271,10 @@ int machine_has_expired(struct machine *machine, msec now)
 		found = catalog_has_old_history(machine->catalog, before);
 	if (found == 0)
 		found = catalog_unpublished_has_expired(machine->catalog, before);
+	if (found == 0)
+		found = catalog_remembered_has_expired(machine->catalog, before);
+	if (found == 0 && (found = catalog_forked_before(machine->catalog, before, &forked)) == 0)
+		found = forked != 0;
 	if (found == 0)
 		found = audit_has_expired(machine, now);
 	return found != 0 ? found
@@ -218,11 +288,15 @@ int apply_expire(struct machine *machine)
 	msec before = retained_from(machine, machine->now);
 	int code = machine_flush(machine);
 	if (code == 0)
+		code = release_forked(machine, before);
+	if (code == 0)
 		code = catalog_expire_old_history(machine->catalog, before, EXPIRE_HISTORY_AT_ONCE);
 	if (code == 0)
 		code = expire_instances(machine, before);
 	if (code >= 0 && machine->version >= FEATURE_KAFKA_BRIDGE)
 		code = catalog_unpublished_expire(machine->catalog, before);
+	if (code >= 0)
+		code = catalog_remembered_expire(machine->catalog, before);
 	if (code >= 0)
 		code = catalog_outdated_expire(machine->catalog);
 	if (code >= 0)

@@ -40,7 +40,9 @@ static const char largest_instance_sql[] =
 	"LIMIT 1";
 static const char largest_workflow_sql[] =
 	"SELECT process, EXISTS (SELECT 1 FROM pi_instance WHERE" MAY_EXPIRE " GROUP BY " EXPIRY_GROUP " = ''"
-	" HAVING count(*) > 100) FROM pi_instance GROUP BY 1 ORDER BY count(*) DESC LIMIT 1";
+	" HAVING count(*) > 100), (SELECT sum(held_bytes) FROM pi_instance WHERE held_by > 0) > 1e6"
+	" OR (SELECT count(*) FROM remembered_key) > 1e4 OR (SELECT count(*) FROM idempotency_key) > 1e6"
+	" FROM pi_instance GROUP BY 1 ORDER BY count(*) DESC LIMIT 1";
 
 /* The thread uses nothing else, because it is abandoned if a disk hangs. */
 struct survey {
@@ -207,8 +209,9 @@ static void describe_catalog(struct survey *survey)
 		describe(survey, "the catalog", "add space");
 	else
 		describe(survey, format(survey, "the catalog (most instances: %.24s)", name),
-		         json_number(json_at(row, 1)) ? "use `clusterctl setting set retention_count 100`"
-		                                      : "add space");
+		         json_number(json_at(row, 2))   ? "use `clusterctl workflow purge`"
+		         : json_number(json_at(row, 1)) ? "use `clusterctl setting set retention_count 100`"
+		                                        : "add space");
 }
 
 static void run(struct job *job)

@@ -138,6 +138,8 @@ static void started(struct exchange *exchange, const Clusterd__Wire__Response *r
 		exchange->warning = arena_string(&exchange->arena, slice_of(response->started->warning));
 	if (exchange->wait_until > loop_now(exchange->http->loop))
 		await_instance(exchange, reply_finished, reply_running);
+	else if (response->started->final_state[0] != '\0')
+		reply_outcome(exchange, exchange->id, response->started->final_state, SLICE(""), "");
 	else if (response->started->existed)
 		reply_state(exchange, "pi_instance");
 	else

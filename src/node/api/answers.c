@@ -1,5 +1,6 @@
 #include "node/api/access.h"
 
+#include "catalog/tables/remembered_keys.h"
 #include "coordinator/state/instances/start_warning.h"
 #include "base/memory.h"
 #include "node/api/commit_waits.h"
@@ -123,12 +124,25 @@ void request_wait(const struct request *request, enum wait_kind kind, uint64_t f
 }
 
 /* Answers with the end of an instance, now or when it comes. */
+/* Empty unless only the key of that instance is left. The node's next write reports a failure of the catalog. */
+static char *remembered_state(struct node *node, uint64_t id)
+{
+	const char *state = "";
+	uint64_t hash;
+	catalog_remembered_read(node->catalog, id, &hash, &state);
+	return (char *)(uintptr_t)state;
+}
+
 void request_await(const struct request *request, uint64_t id, enum awaited_form form)
 {
 	struct node *node = request->node;
 	struct catalog_instance row;
 	int code = catalog_instance_read(node->catalog, id, &row);
-	if (code == ERR_NOT_FOUND) {
+	const char *remembered = code == ERR_NOT_FOUND ? remembered_state(node, id) : "";
+	if (remembered[0] != '\0') {
+		request_refuse(request, ERR_NOT_FOUND,
+		               "workflow %" PRIu64 " is %s, but `retention_count` has deleted its result", id, remembered);
+	} else if (code == ERR_NOT_FOUND) {
 		request_refuse(request, ERR_NOT_FOUND, NO_INSTANCE, id);
 	} else if (code != 0) {
 		request_catalog_fails(request);
@@ -201,6 +215,8 @@ void respond_answer(struct node *node, const struct waiter *waiter, const struct
 	} else if (answer->number != 0) {
 		started.instance = answer->number;
 		started.existed = answer->existed;
+		if (answer->existed)
+			started.final_state = remembered_state(node, answer->number);
 		if (answer->text != NULL)
 			started.warning = answer->text->data;
 		response.body_case = CLUSTERD__WIRE__RESPONSE__BODY_STARTED;

@@ -35,6 +35,8 @@
 #define LINK_ISSUER_MAX 64
 #define LINK_ID_DIGITS 16
 #define LINK_TTL_MAX (3650LL * 24 * 3600 * 1000)
+#define LINK_NEVER \
+	253402300799000LL       /* The expiry of a link without one. As in X.509, it is the end of the year 9999. */
 #define LINKS_OF_ALL UINT64_MAX /* in place of an instance */
 
 enum link_kind { LINK_NONE, LINK_READ, LINK_SIGNAL, LINK_START };

@@ -179,11 +179,6 @@ bool declaration_has_loose_files(const struct definition *definition)
 }
 
 /* In the plain form of a declaration, the shapes list only the Directories, and no Files. */
-struct slice required_argument_files(const struct definition *definition)
-{
-	return (declaration_has_loose_files(definition) ? plain_form(definition) : definition)->argument_files;
-}
-
 struct slice required_result_files(const struct definition *definition)
 {
 	if (definition->duty != DUTY_CALL) /* A duty has the shapes of its workflow, but returns any JSON. */

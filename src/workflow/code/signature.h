@@ -46,9 +46,8 @@ bool declarations_share_signature(const struct definition *one, const struct def
 bool declarations_share_result(const struct definition *one, const struct definition *other);
 
 bool declaration_has_loose_files(const struct definition *definition);
-/* These return the shapes of the Files that the cluster must have before it accepts the arguments, or the result. A
- * loose File is not among them. Like any other mention, it counts only if the cluster has stored its content. */
-struct slice required_argument_files(const struct definition *definition);
+/* Returns the shape of the Files that the cluster must have before it accepts the result. A loose File is not among
+ * them. Like any other mention, it counts only if the cluster has stored its content. */
 struct slice required_result_files(const struct definition *definition);
 
 #endif

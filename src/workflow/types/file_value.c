@@ -381,8 +381,12 @@ void file_ids_add_mentions(struct file_ids *ids, struct slice text)
 static int add_id(void *context, struct slice value, struct buffer *out)
 {
 	struct file_id id;
+	struct slice size, hash;
 	(void)out;
-	if (file_value_read(value, &id, NULL))
+	/* The name does not matter, since a loose File may have any. */
+	if (json_kind(value) == JSON_OBJECT && json_member(value, SLICE("size"), &size) &&
+	    json_member(value, SLICE("sha256"), &hash) && json_kind(hash) == JSON_STRING &&
+	    read_id((struct slice){hash.data + 1, hash.size - 2}, size, &id))
 		file_ids_add(context, &id);
 	return 0;
 }

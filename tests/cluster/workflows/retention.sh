@@ -1,5 +1,5 @@
 #!/bin/bash
-# A kept workflow retains its files and reusable results, and a key that the count deletes is a problem.
+# A kept workflow retains its files and reusable results, and a key outlasts the count. A failed workflow stays until it is purged.
 #   retention.sh CLUSTERD CLUSTERCTL
 # shellcheck disable=SC2034,SC2154 # variables of the sourced files
 CLUSTERD=$1 CLUSTERCTL=$2
@@ -37,13 +37,20 @@ of a workflow keep gone --undo
 of a workflow delete gone || fail "cannot delete a workflow"
 of a setting set retention_count 1
 until_true "the count spares the kept workflow" has_values "1 3" "SELECT id FROM pi_instance ORDER BY 1"
-until_true "the deleted key is a problem" has_values Make "SELECT subject FROM problem WHERE kind = 'keys_expiring'"
+same "a repeated start gets the id of the deleted workflow" "$(of a workflow start Make lost --key lost)" 2
+has "but not its result" "$(of a workflow wait 2 2>&1)" "is completed, but"
 has "an expired id is explained" "$(of a workflow show 2 2>&1)" retention
-of a setting set problem_quiet 1s
-of a setting set problem_after 100ms
-until_true "the problem ends" has_values 0 "SELECT count(*) AS n FROM problem"
 
 until_true "the file of the expired workflow is deleted" test ! -e "$lost"
 make_file kept again
 cmp "$work"/{kept,again}/out || fail "the result of the kept workflow was not reused"
+
+echo 'workflow Broken() -> Number { fail("declined") }' >"$work/broken.flow"
+of a run "$work/broken.flow" --key ran 2>/dev/null
+of a workflow start Broken --key paid --wait 2>/dev/null
+make_file newest newest --key newest
+until_true "only the failure of a run expires" has_values paid "SELECT key FROM pi_instance WHERE state = 'failed'"
+has "a purge names what it would give up" "$(of a workflow purge 2>&1)" "give up 1 failed workflows"
+of a workflow purge --force || fail "cannot purge"
+has_values 0 "SELECT count(*) + (SELECT count(*) FROM remembered_key) AS n FROM pi_instance WHERE state = 'failed'" || fail "the purge leaves something"
 finish

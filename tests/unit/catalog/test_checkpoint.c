@@ -235,7 +235,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO process VALUES ('p', 1, 'process', 's', 't', 1, 1)",
 		("INSERT INTO pi_instance VALUES (1, NULL, 'p', 1, 'running', '', NULL, NULL, 1, NULL, 0, 0, 0, 0, "
 	         "NULL, NULL, NULL,"
-	         " NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL)"),
+	         " NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL)"),
 		"UPDATE pi_instance SET queue = 'q'",
 		"UPDATE pi_instance SET build = 1",
 		"INSERT INTO build (job, build, state, created_ms) VALUES ('j', 1, 'current', 1)",
@@ -250,6 +250,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO reverted_version VALUES ('j', 1)",
 		"INSERT INTO unhandled_signal VALUES ('p', 1, 1)",
 		"INSERT INTO unpublished_event (seq, finished_ms, instance, time_ms, kind) VALUES (1, 1, 1, 1, 'start')",
+		"INSERT INTO remembered_key VALUES (1, 'k', 'W', 'completed', 1, 1)",
 		"INSERT INTO early_expiry VALUES ('p', 1)",
 		"UPDATE pi_instance SET keep_id = 1",
 		"UPDATE pi_instance SET scoped_key = 1",
@@ -370,7 +371,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 	const char *tables = "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'guard_*'"
 	                     " AND name NOT IN ('call_queue', 'call_lane', 'call_entry', 'call_indexing',"
 	                     " 'call_share', 'task_request')"; /* each server's own */
-	assert_int_equal(outside_number(fixture, tables), 86);
+	assert_int_equal(outside_number(fixture, tables), 87);
 }
 
 static void hash_does_not_depend_on_how_rows_came_there(void **state)

@@ -15,7 +15,7 @@ static void insert(struct fixture *fixture, const char *key, msec now, msec expi
 {
 	struct catalog_idempotency row = {.key = slice_of(key), .fingerprint = SLICE("f"), .created_ms = now};
 	begin(fixture);
-	must(fixture, catalog_idempotency_insert(fixture->catalog, &row, expired_before, kept));
+	must(fixture, catalog_idempotency_insert(fixture->catalog, &row, expired_before, kept, kept == 3));
 	commit(fixture);
 }
 
@@ -33,7 +33,7 @@ static void a_stored_response_is_found(void **state)
 	struct catalog_idempotency row = {SLICE("a"), SLICE("hash"), 5, 42, true, SLICE("{}")};
 	struct buffer storage = BUFFER_EMPTY;
 	begin(fixture);
-	must(fixture, catalog_idempotency_insert(fixture->catalog, &row, 0, 10));
+	must(fixture, catalog_idempotency_insert(fixture->catalog, &row, 0, 10, false));
 	commit(fixture);
 	insert(fixture, "b", 6, 0, 10);
 	assert_int_equal(catalog_idempotency_read(fixture->catalog, SLICE("c"), &storage, &row), 0);
@@ -45,13 +45,27 @@ static void a_stored_response_is_found(void **state)
 	buffer_finish(&storage);
 }
 
-static void only_the_newest_keys_are_kept(void **state)
+static void only_the_newest_generated_keys_are_kept(void **state)
 {
-	insert(*state, "a", 1, 0, 2);
-	insert(*state, "b", 2, 0, 2);
-	assert_keys(*state, "ab");
-	insert(*state, "c", 3, 0, 2);
-	assert_keys(*state, "bc");
+	struct fixture *fixture = *state;
+	insert(fixture, "a", 1, 0, 2);
+	insert(fixture, "b.generated", 2, 0, 2);
+	insert(fixture, "c", 3, 0, 2);
+	assert_keys(fixture, "ab.generatedc");
+	insert(fixture, "d", 4, 0, 2);
+	assert_keys(fixture, "acd");
+	begin(fixture);
+	assert_int_equal(catalog_idempotency_purge(fixture->catalog, 2), 1);
+	commit(fixture);
+	assert_keys(fixture, "cd");
+}
+
+/* `insert` stands for a cluster with a server of release 0.10 if it keeps three. */
+static void an_older_cluster_counts_all_keys(void **state)
+{
+	for (const char *key = "abcd"; *key != '\0'; key++)
+		insert(*state, (char[]){*key, '\0'}, 1, 0, 3);
+	assert_keys(*state, "bcd");
 }
 
 static void each_insert_deletes_two_expired_keys(void **state)
@@ -71,7 +85,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(a_stored_response_is_found),
-		TEST(only_the_newest_keys_are_kept),
+		TEST(only_the_newest_generated_keys_are_kept),
+		TEST(an_older_cluster_counts_all_keys),
 		TEST(each_insert_deletes_two_expired_keys),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

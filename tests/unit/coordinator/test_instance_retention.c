@@ -208,6 +208,134 @@ static void the_history_before_a_checkpoint_is_kept(void **state)
 	assert_tells(*state, first_call, "0");
 }
 
+static uint64_t start_fails(struct machine_fixture *fixture, bool expires)
+{
+	asks(fixture, &ENTRY_START(.process = BYTES("Slow"), .args = BYTES("{}"), .expires = expires));
+	uint64_t id = fixture->answer.number;
+	fails_for_good(fixture, id, 1, assigns(fixture, id, 1), "broken");
+	return id;
+}
+
+static void a_failed_instance_stays_uncounted_until_it_is_retried_or_deleted(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	prepare(fixture, "2");
+	finishes(fixture, "Pay", 2, false);
+	for (int i = 0; i < 3; i++)
+		start_fails(fixture, false);
+	expires_after(fixture, 0);
+	assert_tells(fixture, IDS, "1,2,3,4,5");
+	start_fails(fixture, true);
+	expires_after(fixture, 11000);
+	assert_tells(fixture, IDS, "3,4,5");
+	assert_int_equal(controls(fixture, 3, CONTROL_DELETE), 0);
+	retries(fixture, 4);
+	cancels(fixture, 4);
+	expires_after(fixture, 11000);
+	assert_tells(fixture, IDS, "5");
+}
+
+static void retention_counts_from_the_fork(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	prepare(fixture, "2");
+	start_fails(fixture, false);
+	expires_after(fixture, 11000);
+	asks(fixture, &ENTRY_FORK(.instance = 1));
+	expires_after(fixture, 9000);
+	assert_tells(fixture, IDS, "1,2");
+	expires_after(fixture, 2000);
+	assert_tells(fixture, IDS, "2");
+}
+
+static void failures_from_before_the_upgrade_stay(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	fixture->version = FEATURE_HELD_FAILURES - 1;
+	prepare(fixture, "9");
+	start_fails(fixture, false);
+	expires_after(fixture, 11000);
+	start_fails(fixture, false);
+	start_fails(fixture, false);
+	asks(fixture, &ENTRY_FORK(.instance = 3));
+	fixture->version = FEATURE_HELD_FAILURES;
+	finishes(fixture, "Pay", 1, false);
+	expires_after(fixture, 11000);
+	assert_tells(fixture, IDS, "2,4");
+}
+
+#define FAIL "{'op':'fail','error':'no'}"
+#define COMPLETE "{'op':'return'}"
+
+static void children_follow_their_parent(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	function_starts(fixture);
+	sets(fixture, "retention", "10s");
+	function_answers(fixture, CHILD(1) "," CHILD(2) ",{'op':'start','ref':3,'name':'Child','detached':true}");
+	instance_answers(fixture, 2, FAIL);
+	instance_answers(fixture, 4, FAIL);
+	expires_after(fixture, 11000);
+	assert_tells(fixture, IDS, "1,2,3,4");
+	instance_answers(fixture, 3, COMPLETE);
+	function_answers(fixture, FAIL);
+	expires_after(fixture, 11000);
+	assert_tells(fixture, "SELECT held_by FROM pi_instance ORDER BY id", "1,1,1,4");
+	controls(fixture, 1, CONTROL_DELETE);
+	expires_after(fixture, 0);
+	assert_tells(fixture, IDS, "4");
+}
+
+static void a_failure_that_the_parent_has_handled_expires(void **state)
+{
+	function_starts(*state);
+	sets(*state, "retention", "10s");
+	function_answers(*state, CHILD(1));
+	instance_answers(*state, 2, FAIL);
+	function_answers(*state, COMPLETE);
+	expires_after(*state, 11000);
+	assert_tells(*state, IDS, "");
+}
+
+static void a_key_outlasts_the_count(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	prepare(fixture, "1");
+	registers(fixture, "workflow Charge(n: Number) -> Number { n }");
+	starts_with_key(fixture, "Charge", "{\"n\":1}", "first");
+	starts_with_key(fixture, "Charge", "{\"n\":1}", "second");
+	finishes(fixture, "Pay", 1, true);
+	expires_after(fixture, 0);
+	assert_tells(fixture, "SELECT id, key, state FROM remembered_key", "1|first|completed,2|second|completed");
+	starts_with_key(fixture, "Charge", "{\"n\":1}", "first");
+	assert_true(fixture->answer.number == 1 && fixture->answer.existed && fixture->text.size == 0);
+	starts_with_key(fixture, "Charge", "{\"n\":2}", "first");
+	assert_said(fixture, "different arguments");
+	asks(fixture, &ENTRY_START(.process = BYTES("Pay"), .args = BYTES("{}"), .key = BYTES("first")));
+	assert_int_equal(fixture->answer.code, ERR_CONFLICT);
+	assert_int_equal(controls(fixture, 2, CONTROL_DELETE), 0);
+	assert_tells(fixture, "SELECT id FROM remembered_key", "1");
+	expires_after(fixture, 11000);
+	starts_with_key(fixture, "Charge", "{\"n\":1}", "first");
+	assert_int_equal(fixture->answer.number, 4);
+}
+
+static void a_purge_deletes_failures_and_keys_but_nothing_kept(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	prepare(fixture, "1");
+	finishes(fixture, "Pay", 3, true);
+	for (int i = 0; i < 20; i++)
+		start_fails(fixture, false);
+	controls(fixture, 5, CONTROL_KEEP);
+	expires_after(fixture, 0);
+	do {
+		asks(fixture, &ENTRY_PURGE());
+	} while (fixture->answer.number != 0);
+	assert_tells(fixture, IDS, "3,5");
+	assert_tells(fixture, "SELECT id FROM remembered_key", "");
+}
+
 static void assert_sizes_are_current(struct machine_fixture *fixture)
 {
 	const struct expiry_group *group;
@@ -263,6 +391,13 @@ int main(void)
 		MACHINE_TEST(old_keys_go_before_the_count_takes_any),
 		MACHINE_TEST(a_kept_instance_neither_expires_nor_counts),
 		MACHINE_TEST(descendants_are_kept),
+		MACHINE_TEST(a_failed_instance_stays_uncounted_until_it_is_retried_or_deleted),
+		MACHINE_TEST(retention_counts_from_the_fork),
+		MACHINE_TEST(failures_from_before_the_upgrade_stay),
+		MACHINE_TEST(children_follow_their_parent),
+		MACHINE_TEST(a_failure_that_the_parent_has_handled_expires),
+		MACHINE_TEST(a_key_outlasts_the_count),
+		MACHINE_TEST(a_purge_deletes_failures_and_keys_but_nothing_kept),
 		MACHINE_TEST(the_history_before_a_checkpoint_is_kept),
 		cmocka_unit_test_setup_teardown(sizes_follow_every_change, machine_setup, machine_teardown),
 	};

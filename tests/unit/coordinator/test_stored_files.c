@@ -87,17 +87,17 @@ static const char *kept_and_required(const struct machine_fixture *fixture)
 	return text;
 }
 
-static void only_a_recorded_hash_or_a_compact_file_of_an_instance_can_be_lost(void **state)
+static void only_a_recorded_hash_or_a_large_value_can_be_lost(void **state)
 {
 	struct machine_fixture *fixture = *state;
 	registers(fixture, FLOWS);
 	puts_value(fixture, VALUE(1) SPACED(2));
 	starts(fixture, "Chain", "{\"x\":[" VALUE(3) "," SPACED(4) "]}");
-	assert_string_equal(kept_and_required(fixture), "1234 3");
+	assert_string_equal(kept_and_required(fixture), "1234 ");
 	records(fixture, FILE_STORED, '2');
 	records(fixture, FILE_REFERENCED, '4');
 	records(fixture, FILE_STORED, '5');
-	assert_string_equal(kept_and_required(fixture), "1234 234");
+	assert_string_equal(kept_and_required(fixture), "1234 24");
 	records(fixture, FILE_FORGOTTEN, '2');
 	records(fixture, FILE_FORGOTTEN, '3');
 	assert_string_equal(kept_and_required(fixture), "1234 4");
@@ -105,6 +105,8 @@ static void only_a_recorded_hash_or_a_compact_file_of_an_instance_can_be_lost(vo
 	assert_string_equal(kept_and_required(fixture), "1234 34");
 	starts(fixture, "Chain", "{\"x\":{\"name\":\"a\",\"size\":5,\"SHA256\":\"6" REST "\"}}");
 	assert_string_equal(kept_and_required(fixture), "12346 34");
+	starts(fixture, "Chain", "{\"x\":{\"$encoded\":" VALUE(7) "}}");
+	assert_string_equal(kept_and_required(fixture), "123467 347");
 }
 
 static void a_row_lasts_as_long_as_the_nodes_keep_its_file(void **state)
@@ -126,10 +128,17 @@ static void a_row_lasts_as_long_as_the_nodes_keep_its_file(void **state)
 	assert_tells(fixture, sql, "0|-|-");
 }
 
+static void registers_and_uploads(struct machine_fixture *fixture)
+{
+	registers(fixture, FLOWS);
+	for (char digit = '1'; digit <= '7'; digit++)
+		records(fixture, FILE_STORED, digit);
+}
+
 static void a_release_drops_only_what_the_steps_of_a_completed_instance_refer_to(void **state)
 {
 	struct machine_fixture *fixture = *state;
-	registers(fixture, FLOWS);
+	registers_and_uploads(fixture);
 	starts(fixture, "Chain", "{\"x\":" VALUE(1) "}");
 	signals(fixture, 1, "go", "null", VALUE(2));
 	completes(fixture, 1, 2, "[" VALUE(3) "," VALUE(4) ",{\"$encoded\":" VALUE(5) ",\"files\":[" VALUE(6) "]}]");
@@ -139,7 +148,7 @@ static void a_release_drops_only_what_the_steps_of_a_completed_instance_refer_to
 	completes(fixture, 1, 3, VALUE(7));
 	assert_string_equal(kept_and_required(fixture), "1234567 1234567");
 	controls(fixture, 1, CONTROL_RELEASE_FILES);
-	assert_string_equal(kept_and_required(fixture), "12457 1257");
+	assert_string_equal(kept_and_required(fixture), "12457 12457");
 	asks(fixture, &ENTRY_FORK(.instance = 1, .from_ref = 3, .force = true));
 	assert_non_null(strstr(buffer_string(&fixture->text), "have been released"));
 	asks(fixture, &ENTRY_FORK(.instance = 1));
@@ -155,7 +164,7 @@ static void starts_releasing(struct machine_fixture *fixture, const char *workfl
 static void the_option_of_a_start_keeps_the_files_for_a_retry(void **state)
 {
 	struct machine_fixture *fixture = *state;
-	registers(fixture, FLOWS);
+	registers_and_uploads(fixture);
 	starts_releasing(fixture, "Chain", "{\"x\":1}");
 	signals(fixture, 1, "go", "null", "1");
 	completes(fixture, 1, 2, VALUE(1));
@@ -168,7 +177,7 @@ static void the_option_of_a_start_keeps_the_files_for_a_retry(void **state)
 
 static void completes_kept(struct machine_fixture *fixture)
 {
-	registers(fixture, FLOWS);
+	registers_and_uploads(fixture);
 	starts_releasing(fixture, "Chain", "{\"x\":1}");
 	controls(fixture, 1, CONTROL_KEEP);
 	signals(fixture, 1, "go", "null", "1");
@@ -238,7 +247,7 @@ static void a_mention_is_remembered_until_a_search_misses_it(void **state)
 static void a_repeated_start_warns_that_it_releases_nothing(void **state)
 {
 	struct machine_fixture *fixture = *state;
-	registers(fixture, FLOWS);
+	registers_and_uploads(fixture);
 	starts_with_key(fixture, "Chain", "{\"x\":1}", "k");
 	starts_releasing(fixture, "Chain", "{\"x\":1}");
 	assert_non_null(strstr(buffer_string(&fixture->text), "releasing its files"));
@@ -248,7 +257,7 @@ static void a_repeated_start_warns_that_it_releases_nothing(void **state)
 static void the_files_of_a_job_stay_released_when_it_outlives_its_instance(void **state)
 {
 	struct machine_fixture *fixture = *state;
-	registers(fixture, FLOWS);
+	registers_and_uploads(fixture);
 	starts(fixture, "WithJob", "{}");
 	completes(fixture, 1, 1, VALUE(1));
 	completes(fixture, 1, 2, "0");
@@ -263,7 +272,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_mention_has_many_spellings),
-		MACHINE_TEST(only_a_recorded_hash_or_a_compact_file_of_an_instance_can_be_lost),
+		MACHINE_TEST(only_a_recorded_hash_or_a_large_value_can_be_lost),
 		MACHINE_TEST(a_row_lasts_as_long_as_the_nodes_keep_its_file),
 		MACHINE_TEST(a_release_drops_only_what_the_steps_of_a_completed_instance_refer_to),
 		MACHINE_TEST(the_option_of_a_start_keeps_the_files_for_a_retry),

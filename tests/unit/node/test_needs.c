@@ -34,7 +34,7 @@ static void all_expires(struct placing_world *world)
 	node_fixture_pass(&world->fixture, 2000);
 	node_propose(node, &ENTRY_EXPIRE(), true);
 	node_fixture_settle(&world->fixture);
-	assert_int_equal(catalog_jobs_finished_before(node->catalog, MSEC_NEVER), 0);
+	assert_int_equal(catalog_jobs_finished_before(node->catalog, MSEC_NEVER, true), 0);
 }
 
 static void completed_job_still_counts(void **state)

@@ -161,7 +161,7 @@ static void only_a_loose_file_can_have_any_name(void **state)
 	assert_int_equal(accept_args(MACHINE_VERSION, loose, odd), 0);
 	assert_int_equal(accept_args(MACHINE_VERSION, loose, "{\"x\":{\"name\":\"a\",\"size\":1}}"), ERR_TYPE);
 	assert_int_equal(accept_args(MACHINE_VERSION, loose, "{\"x\":[]}"), ERR_TYPE);
-	assert_true(required_argument_files(strict).size != 0 && required_argument_files(loose).size == 0);
+	assert_true(strict->argument_files.size != 0 && loose->argument_files.size != 0);
 }
 
 static void unreadable_fields_are_ignored_from_their_version_on(void **state)

@@ -52,7 +52,7 @@ static const struct command_line commands[] = {
 				{"--start", NULL, "WORKFLOW", "let it start this workflow for each webhook"},
 				{"--credentials", NULL, NULL, "with --start, also pass on Authorization and Cookie"},
 				{"--ttl", NULL, "D",
-                                 "let it expire after this time (default: 24h, or 365d with --start)"},
+                                 "let it expire after this time (default: 24h for a read link, else never)"},
 			},
 		.run = run_link_create,
 	},

@@ -360,6 +360,14 @@ static const struct command_line commands[] = {
 		.run = run_plain_action,
 	},
 	{
+		.words = "workflow purge",
+		.usage = "",
+		.summary = "free space by deleting all failed workflows and all remembered keys",
+		.example = "clusterctl workflow purge --force",
+		.flags = {{"--force", NULL, NULL, "delete them; without it, the command only counts them"}},
+		.run = run_purge,
+	},
+	{
 		.words = "workflow keep",
 		.usage = "ID | --all",
 		.summary = "exempt a workflow from retention, with its children, files and reusable results",

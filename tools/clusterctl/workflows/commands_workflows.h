@@ -33,6 +33,7 @@ int run_wait(struct context *context, const struct arguments *arguments);
 /* Runs the action that is named like the last word of the command, and has no options of its own. */
 int run_plain_action(struct context *context, const struct arguments *arguments);
 int run_keep(struct context *context, const struct arguments *arguments);
+int run_purge(struct context *context, const struct arguments *arguments);
 int run_move(struct context *context, const struct arguments *arguments);
 int run_workflow_graph(struct context *context, const struct arguments *arguments);
 int run_workflow_metrics(struct context *context, const struct arguments *arguments);

@@ -6,6 +6,7 @@
 #include "input.h"
 #include "parse_time.h"
 #include "named_arguments.h"
+#include "queries/instance_statements.h"
 #include "workflow_filter.h"
 
 #include "base/memory.h"
@@ -146,6 +147,7 @@ static int read_result_options(struct context *context, const struct arguments *
 	body->release_files = flag_given(arguments, "--release-files");
 	body->keep_failed = flag_given(arguments, "--keep-failed");
 	body->keep_going = flag_given(arguments, "--keep-going");
+	body->expires = arguments->command->run == run_run;
 	if (!utf8_is_text(slice_of(body->rerun)))
 		return error_set(&context->error, ERR_INVALID, "--rerun is not UTF-8 text");
 	return check_needs(context, REQUEST_WITH(start, body));
@@ -243,6 +245,32 @@ int run_keep(struct context *context, const struct arguments *arguments)
 {
 	const char *action = flag_given(arguments, "--undo") ? "unkeep" : "keep";
 	return run_action(context, arguments, action, &(struct action_options){0});
+}
+
+int run_purge(struct context *context, const struct arguments *arguments)
+{
+	struct slice row;
+	int code = need_client(context);
+	if (code != 0)
+		return code;
+	/* An older cluster lacks the table, and refuses the request with the cause. */
+	int has = cluster_has_feature(context, FEATURE_HELD_FAILURES);
+	if (has != 1)
+		return has < 0 ? report(context) : ask(context, REQUEST(purge, Purge, NO_FIELDS), NULL);
+	if ((code = ask_row(context, SQL(SQL_PURGEABLE), &row)) != 0)
+		return code;
+	if (!flag_given(arguments, "--force"))
+		return FAIL_WITH(EXIT_FAILED,
+		                 "this would give up %lld failed workflows or their children, which could no longer be "
+		                 "retried, and %lld keys, whose starts would run again; add --force to do so",
+		                 cell_number(row, 0), cell_number(row, 1));
+	do {
+		if (try_send(context, REQUEST(purge, Purge, NO_FIELDS), SLICE("")) != 0)
+			return report(context);
+	} while (context->last_reply.response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_STARTED);
+	print_error("deleted %lld failed workflows or their children, and %lld keys", cell_number(row, 0),
+	            cell_number(row, 1));
+	return EXIT_DONE;
 }
 
 int run_move(struct context *context, const struct arguments *arguments)

@@ -104,7 +104,8 @@ class Applications(Base):
         """Returns a URL with which anybody can read an instance's state, published values and streams.
 
         Args:
-            ttl: For how long it works, in seconds or as a timedelta. Default: 24 hours.
+            ttl: For how long it works, in seconds or as a timedelta. Default: 24 hours, or with a signal, until
+                the instance ends.
             signal: Instead of reading, a POST to the URL sends the signal with this name and `key`.
         """
         body = encode(link_members(ttl, signal, key))
@@ -116,7 +117,7 @@ class Applications(Base):
         """Returns a URL for a webhook. A POST to it starts the workflow, with the body and headers as `request`.
 
         Args:
-            ttl: For how long it works. Default: 365 days.
+            ttl: For how long it works. Default: until it is revoked.
             credentials: Also pass on the headers Authorization and Cookie.
         """
         body = encode({**link_members(ttl), "credentials": credentials})

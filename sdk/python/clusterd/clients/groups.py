@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import dataclasses
 import datetime
-import uuid
 from typing import Any, Awaitable, Callable, Iterator, Mapping
 
 from ..coding import Coder
@@ -13,7 +12,7 @@ from ..errors import Error
 from ..json_text import encode
 from ..roundtrip import to_checked_message
 from ..targets import Key, Signal, checked_labels
-from ..transport import quote, timestamp, with_query
+from ..transport import generated_key, quote, timestamp, with_query
 from ..values import to_json
 from .base import Base, once, pass_on_warning, warn_about
 from .instances import fork_members
@@ -138,7 +137,7 @@ class Groups(Base):
         if not parameters and not everything:
             raise TypeError(f"this would {action} every instance; give a filter, or everything=True")
         body = self._coder.seal_request("/v1/bulk", encode(_bulk_body(action, signal, from_ref, force)))
-        headers = once(idempotency_key or (uuid.uuid4().hex if signal else None))
+        headers = once(idempotency_key or (generated_key() if signal else None))
         # With this cursor, a first page that has to be repeated leaves out what it has started itself.
         after = self.transport.request("GET", with_query("/v1/instance-counts", **parameters, action=action))["cursor"]
         result = BulkResult()

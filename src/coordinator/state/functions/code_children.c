@@ -4,6 +4,7 @@
  * thus never changed from within its own change, and a deep tree of children needs no deep recursion. */
 #include "coordinator/state/functions/code_internal.h"
 
+#include "catalog/tables/remembered_keys.h"
 #include "coordinator/state/instances/keeping.h"
 #include "coordinator/state/instances/reuse.h"
 #include "coordinator/state/jobs/internal.h"
@@ -132,6 +133,15 @@ static int start_or_join(struct machine *machine, struct call *call, const struc
 	if (code == ERR_CONFLICT || (code == 0 && link.child == link.parent)) {
 		error_set(&why, ERR_CONFLICT, "the key \"%.*s\" belongs to %s", SLICE_ARGS(origin->key),
 		          code == 0 ? "this instance itself" : "an instance of another workflow");
+		return operation_refuse(machine, call, &why);
+	}
+	if (code == ERR_NOT_FOUND && origin->key.size != 0 &&
+	    ((code = catalog_remembered_by_key(machine->catalog, origin->key, command->name, &link.child)) == 0 ||
+	     code == ERR_CONFLICT)) {
+		error_set(&why, ERR_CONFLICT,
+		          "the key \"%.*s\" already started workflow %" PRIu64
+		          ", whose result `retention_count` has deleted",
+		          SLICE_ARGS(origin->key), link.child);
 		return operation_refuse(machine, call, &why);
 	}
 	if (code != 0 && code != ERR_NOT_FOUND)

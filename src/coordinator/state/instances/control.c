@@ -6,6 +6,7 @@
 #include "coordinator/state/instances/control.h"
 
 #include "base/json_reader.h"
+#include "catalog/tables/remembered_keys.h"
 #include "coordinator/state/functions/code_hooks.h"
 #include "coordinator/state/instances/internal.h"
 #include "coordinator/state/instances/keeping.h"
@@ -14,7 +15,6 @@
 #include "base/json_writer.h"
 #include "catalog/tables/control.h"
 #include "catalog/tables/stored_files.h"
-#include "catalog/tables/unpublished.h"
 #include "coordinator/state/cluster/stored_files.h"
 #include "coordinator/state/instances/call_limits.h"
 #include "coordinator/state/instances/deadlines.h"
@@ -80,8 +80,10 @@ static int delete_finished(struct machine *machine, uint64_t id, struct answer *
 	int code = machine_flush(machine); /* A row that was written afterwards would stay forever. */
 	if (code == 0)
 		code = catalog_instance_read(machine->catalog, id, &row);
+	if (code == ERR_NOT_FOUND && (code = catalog_key_forget(machine->catalog, id)) == 0)
+		return refuse_finished(machine, id, ret_answer);
 	if (code != 0)
-		return code == ERR_NOT_FOUND ? refuse_finished(machine, id, ret_answer) : code;
+		return code < 0 ? code : 0;
 	if (row.finished_ms == 0) {
 		*ret_answer = answer_error(
 			ERR_CONFLICT,
@@ -89,14 +91,7 @@ static int delete_finished(struct machine *machine, uint64_t id, struct answer *
 		return 0;
 	}
 	code = keeping_check_delete(machine, id, ret_answer);
-	if (code != 0 || ret_answer->code != 0)
-		return code;
-	if (machine->version >= FEATURE_KAFKA_BRIDGE)
-		code = catalog_unpublished_keep(machine->catalog, id);
-	if (code == 0)
-		code = catalog_instance_delete(machine->catalog, id);
-	machine->finished_count -= code == 1;
-	return code < 0 ? code : 0;
+	return code != 0 || ret_answer->code != 0 ? code : retention_delete(machine, id);
 }
 
 static int control_unfinished(struct machine *machine, const Log__Entry *command, struct answer *ret_answer,
@@ -155,6 +150,15 @@ bool same_value(struct slice left, struct slice right)
 	buffer_finish(&forms[0]);
 	buffer_finish(&forms[1]);
 	return same;
+}
+
+uint64_t value_hash(struct slice value)
+{
+	struct buffer form = BUFFER_EMPTY;
+	operation_canonical(value, &form);
+	uint64_t hash = limit_hash(0, buffer_slice(&form)) & INT64_MAX;
+	buffer_finish(&form);
+	return hash;
 }
 
 static void warn_of_other_arguments(struct machine *machine, struct slice key, const char *what, struct answer *answer)
@@ -229,6 +233,21 @@ static int compare_stored_options(struct machine *machine, const Log__Entry *com
 		warn_of_other_option(machine, to_slice(command->start->key), "choice about releasing its files",
 		                     answer);
 	return releases < 0 ? releases : 0;
+}
+
+int start_find_remembered(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
+{
+	struct slice key = to_slice(command->start->key), name = to_slice(command->start->process);
+	uint64_t id = 0, hash = 0;
+	const char *state;
+	int code = catalog_remembered_by_key(machine->catalog, key, name, &id);
+	if (!answer_known(machine, code, key, id, "started another workflow", name, ret_answer))
+		return code == ERR_NOT_FOUND ? 0 : code;
+	if (code == 0 && (code = catalog_remembered_read(machine->catalog, id, &hash, &state)) < 0)
+		return code;
+	if (code == 1 && hash != value_hash(to_slice(command->start->args)))
+		warn_of_other_arguments(machine, key, "workflow", ret_answer);
+	return 1;
 }
 
 int start_compare_arguments(struct machine *machine, const Log__Entry *command, struct answer *answer)

@@ -17,5 +17,9 @@ int attempt_record(struct machine *machine, struct call *call, const Log__Assign
 
 /* Whether two JSON texts mean the same. */
 bool same_value(struct slice left, struct slice right);
+/* A number below 2^63 that is equal for values that are the same. */
+uint64_t value_hash(struct slice value);
+/* Returns 1 and sets the response if the key of a start is that of a deleted instance, or else 0 or an error. */
+int start_find_remembered(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
 
 #endif

@@ -10,6 +10,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "catalog/tables/code.h"
+#include "catalog/tables/held.h"
 #include "coordinator/state/functions/code_internal.h"
 #include "coordinator/state/instances/deadlines.h"
 #include "coordinator/state/instances/fork.h"
@@ -293,6 +294,8 @@ int running_finish(struct machine *machine, struct running *running, const char 
 	} else if (code == 0) {
 		code = history(machine, running->id, event, 0, SLICE("{}"));
 	}
+	if (code == 0)
+		code = retention_note_end(machine, running->id, slice_is(row.state, "failed"));
 	uint64_t successor = 0;
 	if (code == 0)
 		code = instance_key_finished(machine, running->id, &successor);
@@ -573,6 +576,8 @@ static int reopen(struct machine *machine, uint64_t id, struct retried *retried,
 	row.limits = buffer_slice(&machine->scratch);
 	bool overlaps = false;
 	int code = catalog_instance_update(machine->catalog, &row);
+	if (code == 0)
+		code = catalog_unhold(machine->catalog, id);
 	if (code == 0)
 		code = deadline_restart(machine, running);
 	if (code == 0)

@@ -1,6 +1,7 @@
 /* Applies the command that forks an instance. fork.h describes the design. */
 #include "coordinator/state/instances/fork.h"
 
+#include "catalog/tables/held.h"
 #include "catalog/tables/step_results.h"
 #include "coordinator/state/jobs/internal.h"
 #include "base/utf8.h"
@@ -309,6 +310,8 @@ static int insert(struct fork *fork, struct slice args, struct running **ret_run
 	buffer_finish(&labels);
 	if (code == 0)
 		code = catalog_fork_put(machine->catalog, (*ret_running)->id, old->id);
+	if (code == 0)
+		code = catalog_note_forked(machine->catalog, old->id, machine->now);
 	return code != 0 ? code
 	                 : history_format(machine, (*ret_running)->id, "forked", 0,
 	                                  "{\"origin\":%" PRIu64 ",\"from\":%u}", old->id, fork->from);

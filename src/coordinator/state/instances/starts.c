@@ -241,6 +241,10 @@ int instance_insert(struct machine *machine, const struct instance_origin *origi
 		machine->detail.size--;
 		buffer_append_string(&machine->detail, ",\"release_files\":true}");
 	}
+	if (origin->expires) {
+		machine->detail.size--;
+		buffer_append_string(&machine->detail, ",\"expires\":true}");
+	}
 	if (origin->reuse.size != 0) {
 		machine->detail.size--;
 		buffer_format(&machine->detail, ",\"reuse\":%.*s}", SLICE_ARGS(origin->reuse));
@@ -318,6 +322,7 @@ static int start_new(struct machine *machine, const Log__Entry *command, uint64_
 		.labels = to_slice(command->start->labels),
 		.deadline = command->start->deadline_ms,
 		.releases_files = command->start->release_files,
+		.expires = command->start->expires,
 		.reuse = to_slice(command->start->reuse),
 		.due_ms = command->start->delay_ms != 0 ? machine->now + command->start->delay_ms
 	                                                : command->start->at_ms,
@@ -416,8 +421,13 @@ static int start_or_find(struct machine *machine, const Log__Entry *command, str
 	struct running *holder = NULL;
 	uint64_t id = 0;
 	int found = key.size != 0 ? catalog_instance_by_key(machine->catalog, key, name, &id) : ERR_NOT_FOUND;
-	if (found == ERR_NOT_FOUND)
+	if (found == ERR_NOT_FOUND) {
+		bool repeats = key.size != 0 && !command->start->reuse_key && command->start->debounce_ms == 0;
+		int known = repeats ? start_find_remembered(machine, command, ret_answer) : 0;
+		if (known != 0)
+			return catalog_failed(machine, known < 0 ? known : 0, error);
 		return start_new(machine, command, 0, signal, ret_answer, error);
+	}
 	if (found != 0 && found != ERR_CONFLICT)
 		return catalog_failed(machine, found, error);
 	if (command->start->reuse_key || command->start->debounce_ms != 0) {

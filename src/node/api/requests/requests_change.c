@@ -345,7 +345,7 @@ bool request_args(const struct request *request, const struct definition *defini
 	if (code != 0)
 		request_refuse(request, code, "%s", error.text);
 	buffer_finish(&written);
-	return code == 0 && request_files_ready(request, required_argument_files(definition), buffer_slice(ret_args));
+	return code == 0 && request_files_ready(request, definition->argument_files, buffer_slice(ret_args));
 }
 
 bool request_args_fit(const struct request *request, const struct definition *definition, char **words, size_t word_count)

@@ -110,6 +110,7 @@ static void propose_with_options(const struct request *request, const struct def
 	command->start->labels = bytes_of(body->labels);
 	command->start->deadline_ms = (msec)body->deadline_ms;
 	command->start->release_files = body->release_files;
+	command->start->expires = body->expires && versions_current(request->node);
 	command->start->at_ms = (msec)body->at_ms;
 	command->start->delay_ms = (msec)body->delay_ms;
 	command->start->debounce_ms = (msec)body->debounce_ms;
@@ -220,9 +221,8 @@ static void propose_starts(const struct request *request, const struct definitio
 	struct error error;
 	if (request_is_scoped(request) && scope == NULL)
 		return;
-	struct slice required = required_argument_files(workflow);
-	if (required.size != 0)
-		buffer_format(&shape, "[{\"args\":%.*s}]", SLICE_ARGS(required));
+	if (workflow->argument_files.size != 0)
+		buffer_format(&shape, "[{\"args\":%.*s}]", SLICE_ARGS(workflow->argument_files));
 	if (accept_items(request, workflow, scope, &items, &error) != 0) {
 		request_refuse(request, error.code, "%s", error.text);
 	} else if (request_files_ready(request, buffer_slice(&shape), buffer_slice(&items))) {
@@ -402,6 +402,11 @@ void request_fork(const struct request *request)
 	Log__Entry command = ENTRY_FORK(.instance = body->instance, .from_ref = body->from_ref,
 	                                .force = body->force != 0, .once = body->once != 0);
 	request_propose(request, &command);
+}
+
+void request_purge(const struct request *request)
+{
+	request_propose(request, &ENTRY_PURGE());
 }
 
 void request_set_queue_limit(const struct request *request)

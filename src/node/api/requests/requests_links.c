@@ -314,7 +314,9 @@ static int make_claims(const struct request *request, struct link_claims *link, 
 	if ((code = read_lineage(node, &link->lineage)) != 0 || (code = group_revoked_at(node, link, &revoked)) != 0)
 		return error_set(error, code, "cannot read the catalog: %s", catalog_error(node->catalog));
 	msec now = node_time(node);
-	link->expires = now + (body->ttl_ms != 0 ? (msec)body->ttl_ms : starts ? 365 * DAY_MS : DAY_MS);
+	link->expires = body->ttl_ms != 0         ? now + (msec)body->ttl_ms
+	                : link->kind == LINK_READ ? now + DAY_MS
+	                                          : LINK_NEVER;
 	/* It must count as newer than both, even within one millisecond or after the clock has gone back. */
 	link->created = now > revoked ? now : revoked + 1;
 	link->created = link->created > started ? link->created : started;
