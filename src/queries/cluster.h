@@ -69,6 +69,7 @@
 	" WHERE key = 'reencrypted_ms.' || lower(?1)) AS rotated)" \
 	" WHERE rotated IS NOT NULL OR EXISTS (SELECT 1 FROM encrypted_value)"
 
+#define HAS_STORED_FILES "SELECT 1 FROM stored_file LIMIT 1"
 #define LIVE_NODE_ID "SELECT ?1, max(id) FROM node WHERE name = ?1 AND state = 'alive'"
 #define KEYS_BELOW "SELECT key FROM kv WHERE key > ?1 || '/' AND key < ?1 || '0'"
 

@@ -96,7 +96,7 @@ class Neighbour(NodeTest):
         self.node.ok("PUT", "/v1/secrets/password", uuid.uuid4().hex)
         self.ctl("notices", "enable", "--url-secret", "hook")
         self.ctl("backup", "configure", "--repository", f"{self.root}/backups", "--password-secret", "password",
-                 "--schedule", "@yearly")
+                 "--later", "--schedule", "@yearly")
         for name in "crashing", "updated", "steady":
             self.ctl("job", "rollout", name, "--wait")
 

@@ -712,7 +712,7 @@ class Api(NodeTest):
         self.assertEqual(node.get("/v1/backups/volumes")["items"][0]["method"], "none")
         node.ok("PUT", "/v1/secrets/password", "a password")
         options = ["--repository", str(self.root / "repository"), "--password-secret", "password", "--no-prune"]
-        self.assertEqual(node.ctl("backup", "configure", *options).returncode, 0)
+        self.assertEqual(node.ctl("backup", "configure", "--later", *options).returncode, 0)
         for route in ("/v1/backups", "/v1/backups/verify"):
             job = f"/v1/jobs/{node.post(route)['job']}"
             self.assertEqual(node.get(f"{job}?wait=55s")["state"], "completed")

@@ -32,7 +32,7 @@ class BackupFiles(FileTest):
         (self.root / "password").write_text("correct horse")
         self.repository = self.root / f"repository-{node.name}"
         self.node.ok("PUT", "/v1/secrets/password", b"correct horse")
-        self.run_ok("backup", "configure", "--repository", self.repository, "--password-secret", "password",
+        self.run_ok("backup", "configure", "--later", "--repository", self.repository, "--password-secret", "password",
                     "--schedule", "@yearly", "--node", node.name, "--no-prune",
                     "--env", f"PATH={self.root}:/usr/bin:/bin")
 

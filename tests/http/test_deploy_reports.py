@@ -191,6 +191,15 @@ class Deployments(NodeTest):
         self.assertEqual(self.node.post("/v1/workflows/Starts/start?wait=60s", {"name": "Mail"}).get("result"), "sent")
         self.assertIn("needs --workflows", self.deploy("scoped", STARTS, "--token-env", "STEPS").stderr)
 
+        newest = "SELECT source FROM process WHERE name = 'scoped' ORDER BY version DESC LIMIT 1"
+        self.assertIn("no longer apply: --token-env\n", self.deploy("scoped", STARTS).stderr)
+        self.assertIn('workflows = ["Mail", "Cart*"]', self.node.sql(newest)[0][0])
+        self.node.ctl("kv", "delete", "clusterd/options/scoped")
+        self.assertIn("not on record", self.deploy("scoped", STARTS, "--workflows", "*").stderr)
+        self.assertIn('workflows = ["*"]', self.node.sql(newest)[0][0])
+        self.node.ctl("job", "stop", "scoped")
+        self.assertEqual(self.node.sql("SELECT key FROM kv WHERE key = 'clusterd/options/scoped'"), [])
+
     def test_the_whole_process_group_has_the_stop_grace(self) -> None:
         inner = "trap 'sleep 0.5; echo finished; exit' TERM; echo ready; while :; do sleep 0.1; done"
         for job, setting in (("plain", ""), ("boxed", "sandbox = true")):

@@ -93,7 +93,7 @@ class Generated(FileTest):
         (self.root / "password").write_text("correct horse")
         self.node.ok("PUT", "/v1/secrets/password", b"correct horse")
         self.run_ok("backup", "configure", *repository, "--password-secret", "password", "--schedule", "@yearly",
-                    "--no-prune")
+                    "--later", "--no-prune")
         self.run_ok("backup", "run")
         for node in (*self.servers, self.agent):
             node.kill()

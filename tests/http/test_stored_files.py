@@ -144,7 +144,7 @@ class Losses(FileTest):
 
         self.node.ok("PUT", "/v1/secrets/password", b"correct horse")
         self.run_ok("backup", "configure", "--repository", self.root / "repository", "--password-secret", "password",
-                    "--schedule", "@yearly", "--keep-last", 1)
+                    "--later", "--schedule", "@yearly", "--keep-last", 1)
         self.run_ok("backup", "run")
         self.assertIn("is not lost", self.run_failing("file", "forget", sha256))
         self.assertIn("knows no file", self.run_failing("file", "forget", "2" * 64))

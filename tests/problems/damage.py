@@ -194,7 +194,7 @@ class Damages(NodeTest):
         self.tick()
         self.ctl("leader transfer a")
         self.ctl("job rollout web --wait")
-        self.ctl(f"backup configure --repository {self.root}/repository --password-secret backup --no-prune")
+        self.ctl(f"backup configure --later --repository {self.root}/repository --password-secret backup --no-prune")
         self.ctl("notices enable --url-secret hook")
         self.ctl("heartbeat enable --url-secret beat --schedule '@every 1s'")
         self.write_marker()

@@ -75,7 +75,7 @@ prepare_machines() { # RELEASE
 configure_backups() {
 	echo -n backup-password >"$work/backup-password"
 	input=$work/backup-password must secret put backup-password
-	must backup configure --repository "$work/backups" --password-secret backup-password --schedule @yearly --keep-last 100 \
+	must backup configure --later --repository "$work/backups" --password-secret backup-password --schedule @yearly --keep-last 100 \
 		--node a --node b --node c
 }
 

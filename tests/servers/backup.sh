@@ -81,7 +81,7 @@ until_true "both of them" waits "$desk"
 
 of a secret put password <password.txt >/dev/null
 printf %s "$AWS_SECRET_ACCESS_KEY" | of a secret put s3 >/dev/null
-succeeds "the repository is created" created backup configure --repository $repository --password-secret password \
+succeeds "the repository is created" created backup configure --later --repository $repository --password-secret password \
 	--env AWS_ACCESS_KEY_ID=tester --secret AWS_SECRET_ACCESS_KEY=s3 --schedule @yearly
 succeeds "the first backup is taken" "with 2 volumes" backup run
 
@@ -108,7 +108,7 @@ nothing_is_damaged() { # COUNT
 	until_true "and ends the problem" problems_are 0
 }
 
-printf mistaken | of a secret put password >/dev/null
+printf mistaken | of a secret put password --force >/dev/null
 fails "a wrong password fails the run" "wrong password" backup run
 is_noticed
 of a secret put password <password.txt >/dev/null

@@ -70,7 +70,7 @@ while [ -e busy ] && quiet on_postgresql "$add SELECT pg_switch_wal(); CHECKPOIN
 writers+=($!)
 
 of a secret put pw <password.txt >/dev/null
-succeeds "a repository is created" created backup configure --repository "$work/repository" --password-secret pw
+succeeds "a repository is created" created backup configure --later --repository "$work/repository" --password-secret pw
 # shellcheck disable=SC2016 # evaluated in each attempt
 until_true "all are written to" eval '[[ $(on_postgresql "TABLE total") -gt 9 && $(on_mariadb "SELECT n FROM total") -gt 9 ]]'
 succeeds "they are saved under load" "with 3 volumes" backup run

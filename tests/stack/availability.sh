@@ -284,7 +284,7 @@ part_pending() {
 contents() { query 'SELECT count(*), md5(string_agg(item, id::text ORDER BY id)) FROM orders'; }
 configure_backups() {
 	printf %s backup-password | must clusterctl secret put backup-password
-	must clusterctl backup configure --repository "$work/backups" --password-secret backup-password --schedule @yearly
+	must clusterctl backup configure --later --repository "$work/backups" --password-secret backup-password --schedule @yearly
 }
 back_up() {
 	with_orders true

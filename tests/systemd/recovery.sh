@@ -99,7 +99,7 @@ web=b
 add_orders
 check "it reads them" 0 "5000|* 40 *" ask read
 on laptop CLUSTERD_CONTEXT=production sh -c 'clusterctl secret put password <password.txt; printf not-a-real-key | clusterctl secret put s3'
-check "backups go to S3" 0 "*created the repository*" production backup configure --repository $repository --password-secret password \
+check "backups go to S3" 0 "*created the repository*" production backup configure --later --repository $repository --password-secret password \
 	--env AWS_ACCESS_KEY_ID=tester --secret AWS_SECRET_ACCESS_KEY=s3 --schedule @yearly
 
 # --- An upgrade is undone

@@ -346,7 +346,7 @@ describe("the pages of the web UI", () => {
     const words = ["--data-dir", join(cluster.directory, NODE), "secret", "put", "password"];
     execFileSync(process.env.CLUSTERCTL, words, { input: "a password" });
     const repository = ["--repository", join(cluster.directory, "repository"), "--password-secret", "password"];
-    await run("backup", "configure", ...repository, "--no-prune", "--schedule", "0 2 29 2 *");
+    await run("backup", "configure", "--later", ...repository, "--no-prune", "--schedule", "0 2 29 2 *");
     await button("Back up now").click();
     await confirm("Start");
     await page.locator("tr", { hasText: /Z\s*Complete/ }).waitFor({ timeout: 4 * TIMEOUT_MS });

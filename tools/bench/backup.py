@@ -51,7 +51,8 @@ def main() -> int:
             node.client.put(f"fill/{n}", base64.b64encode(os.urandom(VALUE_BYTES * 3 // 4)).decode())
         subprocess.run([*ctl, "secret", "put", "password"], input=b"a benchmark", check=True)
         subprocess.run(
-            [*ctl, "backup", "configure", "--repository", directory, "--password-secret", "password"], check=True
+            [*ctl, "backup", "configure", "--later", "--repository", directory, "--password-secret", "password"],
+            check=True,
         )
         end = time.monotonic() + options.seconds
         before = p99_ms(node.client, lambda: time.monotonic() < end)

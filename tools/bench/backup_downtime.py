@@ -47,7 +47,7 @@ def main() -> int:
             subprocess.run([*ctl, "job", "run", f"{name}/db.flow"], check=True)
             subprocess.run([*ctl, "secret", "put", "password"], input=b"a benchmark", check=True)
             repository = ["--repository", f"{name}/repository", "--password-secret", "password"]
-            subprocess.run([*ctl, "backup", "configure", *repository], check=True)
+            subprocess.run([*ctl, "backup", "configure", "--later", *repository], check=True)
             while not (directory / "times").exists():
                 time.sleep(0.1)
             started = time.monotonic()

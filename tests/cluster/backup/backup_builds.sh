@@ -39,7 +39,7 @@ PYTHON
 id=$(ctl workflow start Weigh) || fail "cannot start the function"
 
 printf %s "$RESTIC_PASSWORD" | ctl secret put pw >/dev/null
-ctl backup configure --repository "$work/repository" --password-secret pw 2>backup.log || fail "cannot configure"
+ctl backup configure --later --repository "$work/repository" --password-secret pw 2>backup.log || fail "cannot configure"
 ctl backup run 2>backup.log || fail "cannot take a backup"
 ctl job stop scale
 ctl job wait scale 2>/dev/null

@@ -21,7 +21,7 @@ keep "one: live, two: skip"
 echo precious >a-volumes/keep/one.0/text
 head -c 200000 /dev/zero >a-volumes/keep/one.0/zeros
 of a secret put pw <password.txt >/dev/null
-succeeds "a repository is created" "created" backup configure --repository "$work/repository" --password-secret pw
+succeeds "a repository is created" "created" backup configure --later --repository "$work/repository" --password-secret pw
 succeeds "the first backup is good" "saved the backup" backup run
 
 keep "one: $(cut_at 1024), two: $(cut_at 102400)"

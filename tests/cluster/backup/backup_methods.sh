@@ -9,7 +9,7 @@ installed restic || exit 77
 start a --backup-every 5s
 of a status --wait >/dev/null
 of a secret put pw <password.txt >/dev/null
-configure() { backup configure --password-secret pw --repository "$@"; }
+configure() { backup configure --later --password-secret pw --repository "$@"; }
 succeeds "a repository is created" "created" configure "$work/repository"
 
 service() { # NAME SETTINGS [MIN_HEALTHY]

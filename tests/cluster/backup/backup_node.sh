@@ -24,9 +24,9 @@ options=(--repository "$work/repository" --password-secret pw --no-prune)
 # --- A strict node
 of a token create writer --role write >writer.token
 as_writer() { "$CLUSTERCTL" --address "$(address_of a)" --token-file writer.token "$@"; }
-fails "it refuses a configuration of write" "that \`admin\` has stored" as_writer backup configure "${options[@]}"
+fails "it refuses a configuration of write" "that \`admin\` has stored" as_writer backup configure --later "${options[@]}"
 [ ! -e repository ] || fail "restic has run nevertheless"
-succeeds "and takes one of admin" "created" backup configure "${options[@]}"
+succeeds "and takes one of admin" "created" backup configure --later "${options[@]}"
 job_file db 'job db { type = service volumes = {data: "data"} backoff = 100ms update = {min_healthy: 0s}
 	exec = ["sh", "-c", "test -e data/rows || head -c 100M /dev/zero >data/rows; touch data/ready; exec sleep 1000"] }'
 run_job a db >/dev/null
@@ -58,7 +58,7 @@ mount -t tmpfs -o size=1330m,mode=700 tmpfs b || fail "cannot mount a file syste
 trap 'umount -l "$work/b"; cleanup' EXIT
 start b --role agent --join "$(address_of a)"
 until_true "the nodes are known" capacity_is_known a 2
-succeeds "it takes the backups" "on b." backup configure "${options[@]}" --node b
+succeeds "it takes the backups" "on b." backup configure --later "${options[@]}" --node b
 succeeds "a volume that does not fit is streamed" "db/data of task 0 does not fit" backup run
 same "all of it" "$(restic -r repository -p password.txt dump --tag volume=db/data.0 latest /volume.tar | tar -xO ./rows | wc -c)" $((100 << 20))
 until_true "and the service is back" task_runs db
@@ -73,12 +73,12 @@ lose_b() {
 }
 lose_b
 waiting=$(of a job dispatch cluster_backup)
-succeeds "another node is configured" "on a." backup configure "${options[@]}" --node a
+succeeds "another node is configured" "on a." backup configure --later "${options[@]}" --node a
 until_true "the run that waits for the lost one gives way" state_is a "$waiting" stopped
 
 restart b --role agent --join "$(address_of a)"
 until_true "the node is back" is a 2 "SELECT count(*) AS n FROM node WHERE state = 'alive'"
-succeeds "either may take backups" "on a or b." backup configure "${options[@]}" --node a --node b
+succeeds "either may take backups" "on a or b." backup configure --later "${options[@]}" --node a --node b
 of a node eligibility a --disable || fail "cannot disable a node"
 touch hold
 backup run >run.log &

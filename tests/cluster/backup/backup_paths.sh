@@ -18,7 +18,7 @@ export RESTIC_REPOSITORY=$work/repository RESTIC_PASSWORD_FILE=$work/password.tx
 start a
 of a status --wait >/dev/null
 of a secret put pw <password.txt >/dev/null
-succeeds "a repository is created" "created" backup configure --repository "$work/repository" --password-secret pw --keep-last 1
+succeeds "a repository is created" "created" backup configure --later --repository "$work/repository" --password-secret pw --keep-last 1
 job_file part "job part { type = service exec = [\"true\"] mounts = {\"/m\": {volume: \"m\", shared: true, path: \"p\"}}
 	backup = {m: {exec: [\"dump\"]}} }"
 fails "a command cannot stand for more than its job mounts" "mounts only a" clusterctl --data-dir "$work/a" job run jobs/part.flow

@@ -11,7 +11,7 @@ for name in b c; do start $name --role agent --join "$(address_of a)" --http 127
 until_true "the nodes are known" capacity_is_known a 3
 until_true "the cluster supports it" is a 1 "SELECT value >= 6 AS n FROM meta WHERE key = 'machine_version'"
 of a secret put pw <password.txt >/dev/null
-succeeds "a repository is created" "created" backup configure --password-secret pw --repository "$work/repository" --node a
+succeeds "a repository is created" "created" backup configure --later --password-secret pw --repository "$work/repository" --node a
 
 # Task N serves while the file primary.N exists, and its dump fails while broken.N does.
 job_file db "job db { type = service count = 3 max_per_node = 1 keys = true volumes = {d: \"d\"}

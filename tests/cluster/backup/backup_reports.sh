@@ -34,13 +34,7 @@ run_job a slow >/dev/null
 succeeds "a job is awaited through an agent" "" of b job wait slow
 
 of a secret put pw <password.txt >/dev/null
-succeeds "backups are configured" "on b" of b backup configure --repository "$work/repository" --password-secret pw \
-	--env NOTE=1 --keep-daily 3
-succeeds "a repeat names the options that it drops" "no longer apply: --env NOTE, --keep-daily" \
-	of b backup configure --repository "$work/repository" --password-secret pw
-of a kv delete clusterd/options/cluster_backup >/dev/null
-succeeds "and warns if it cannot know them" "not on record" \
-	of b backup configure --repository "$work/repository" --password-secret pw
+succeeds "backups are configured" "on b" of b backup configure --later --repository "$work/repository" --password-secret pw
 job_file dump "job dump { type = service nodes = [\"a\"] volumes = {data: \"data\"} exec = [\"sleep\", \"1000\"]
 	backup = {data: {exec: [\"cat\", \"$work/dump.txt\"], file: \"dump.txt\"}} update = {min_healthy: 100ms} }"
 run_job a dump >/dev/null
@@ -101,10 +95,4 @@ fails "backups are paused" "paused since the restore" backup run
 succeeds "and resumed" "" backup resume
 await_search
 same "neither is a failed backup" "$(of a problems | grep -c 'paused since')" 0
-
-option_keys() { of a kv list clusterd/options/ -o jsonl | wc -l; }
-of a job stop "$(value_of a "SELECT max(id) AS id FROM job WHERE name = 'cluster_backup' AND parent IS NOT NULL")"
-same "the key with the options outlasts a run" "$(option_keys)" 1
-of a job stop cluster_backup
-same "and is deleted when the schedule is stopped" "$(option_keys)" 0
 finish

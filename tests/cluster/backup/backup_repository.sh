@@ -30,7 +30,7 @@ of b store put things roof dry >/dev/null || fail "cannot write to the store"
 until_true "the tasks have written" test -s a-volumes/plain/skipped.0/x -a -s b-volumes/stopped/one.0/starts
 
 of a secret put pw <password.txt >/dev/null
-succeeds "a repository is created" "created" backup configure --repository "$work/repository" --password-secret pw --keep-last 1
+succeeds "a repository is created" "created" backup configure --later --repository "$work/repository" --password-secret pw --keep-last 1
 succeeds "a volume without a method is reported" "plain/copied of task 0 was copied live" backup run
 until_true "the stopped task starts again" grep -q open b-volumes/stopped/two.0/state
 until_true "and runs" task_runs stopped
@@ -90,7 +90,7 @@ succeeds "and runs again" "with 5 volumes" backup run
 same "which expires the parent's backup" "$(snapshots)" 7
 
 printf another | of a secret put other >/dev/null
-said=$(backup configure --repository "$work/repository" --password-secret other 2>&1) && fail "a wrong password is accepted"
+said=$(backup configure --later --repository "$work/repository" --password-secret other 2>&1) && fail "a wrong password is accepted"
 has "a configuration is tried first" "$said" "wrong password"
 same "and no remedy is guessed" "$(tail -n 1 <<<"$said")" "The configuration is unchanged."
 fails "a restore needs an empty directory" "is not empty" backup restore "${direct[@]}"
@@ -105,7 +105,7 @@ has "and print something" "$output" "bad/silent of task 0: it printed nothing"
 has "which is an archive unless it has a file" "$output" "not an uncompressed tar archive"
 same "none of their output is kept" "$(snapshots)" 14
 
-succeeds "the retention is raised" "" backup configure --repository "$work/repository" --password-secret pw --keep-last 2
+succeeds "the retention is raised" "" backup configure --later --repository "$work/repository" --password-secret pw --keep-last 2
 of a job stop bad --wait >/dev/null
 succeeds "without those commands, a run is complete" "saved the backup" backup run
 same "it keeps the incomplete one, which displaces no other" "$(backups_listed complete) $(backups_listed incomplete)" "2 1"

@@ -63,7 +63,7 @@ start a
 of a status --wait >/dev/null
 of a secret put pw <password.txt >/dev/null
 of a setting set problem_after 0s
-configure() { backup configure --repository "$RESTIC_REPOSITORY" --password-secret pw "$@"; }
+configure() { backup configure --later --repository "$RESTIC_REPOSITORY" --password-secret pw "$@"; }
 job_file db 'job db { type = service volumes = {data: "data"} backup = {data: live}
 	exec = ["sh", "-c", "head -c 3M /dev/urandom >data/rows; touch data/ready; exec sleep 1000"] }'
 run_job a db >/dev/null

@@ -33,7 +33,7 @@ same "a copy that was forgotten earlier is not used" "$(rows b)" six
 
 installed restic || exit 0
 of a secret put password <password.txt >/dev/null
-succeeds "backups are configured" created backup configure --repository "$work/repository" --password-secret password --schedule @yearly --no-prune
+succeeds "backups are configured" created backup configure --later --repository "$work/repository" --password-secret password --schedule @yearly --no-prune
 succeeds "a backup is taken" "with 1 volume" backup run
 job_file db 'job db { type = periodic  schedule = "0 0 29 2 *"  volumes = {d: "d"}  user = "no-such-user"  exec = ["true"] }'
 of a job run jobs/db.flow >/dev/null

@@ -36,10 +36,10 @@ until_true "one job runs" starts_are a-volumes/on_a start
 until_true "and the other" starts_are b-volumes/on_b start
 until_true "the catalog knows both volumes" is a 2 "SELECT count(*) AS n FROM volume WHERE created"
 of a secret put password <password.txt >/dev/null
-succeeds "backups are configured" created backup configure "${direct[@]:0:2}" --password-secret password --schedule @yearly
+succeeds "backups are configured" created backup configure --later "${direct[@]:0:2}" --password-secret password --schedule @yearly
 succeeds "a backup is taken" "with 2 volumes" backup run
 of a setting set problem_after 0s
-of a secret delete password >/dev/null
+of a secret delete password --force >/dev/null
 "$CLUSTERCTL" --data-dir "$work/a" backup verify >waiting.log 2>&1 &
 waiting=$!
 until_true "a missing secret is named" grep -qs password waiting.log

@@ -18,7 +18,7 @@ join_b
 of a setting set problem_after 100ms
 write moved a saved
 of a secret put password <password.txt >/dev/null
-succeeds "backups are configured" created backup configure "${direct[@]:0:2}" --password-secret password --schedule @yearly --no-prune
+succeeds "backups are configured" created backup configure --later "${direct[@]:0:2}" --password-secret password --schedule @yearly --no-prune
 succeeds "a backup is taken" "with 1 volume" backup run
 first=$(newest_id "${direct[@]}")
 fails "only a restored cluster takes over" "was not restored" backup take-over
@@ -71,7 +71,7 @@ succeeds "a sibling is restored" "" of sibling backup restore "${direct[@]}" "$f
 start sibling --name a
 until_true "its node is listed" is sibling 1 "SELECT count(*) AS n FROM node WHERE state = 'alive'"
 of sibling volume forget moved d 2>/dev/null
-succeeds "it uses the copy" "" of sibling backup configure --repository "$work/shared" --password-secret password --schedule @yearly --no-prune
+succeeds "it uses the copy" "" of sibling backup configure --later --repository "$work/shared" --password-secret password --schedule @yearly --no-prune
 of sibling backup resume >/dev/null
 succeeds "and takes a backup" "saved the backup" of sibling backup run
 stop_member sibling
@@ -86,7 +86,7 @@ start drill --name a
 until_true "its node is listed" is drill 1 "SELECT count(*) AS n FROM node WHERE state = 'alive'"
 for job in moved late; do for name in a drill; do of $name volume forget $job d 2>/dev/null; done; done
 succeeds "it takes over" "" of drill backup take-over
-succeeds "and keeps one backup" "" of drill backup configure "${direct[@]:0:2}" --password-secret password --schedule @yearly --keep-last 1
+succeeds "and keeps one backup" "" of drill backup configure --later "${direct[@]:0:2}" --password-secret password --schedule @yearly --keep-last 1
 of drill backup resume >/dev/null
 sleep 1 # Times in the repository are whole seconds.
 succeeds "the parent takes another" "saved the backup" backup run

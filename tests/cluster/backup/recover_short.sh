@@ -32,7 +32,7 @@ run_job a notes >/dev/null
 until_true "the task runs" task_runs notes
 echo saved >a-volumes/notes/data.0/note
 of a secret put password <password.txt >/dev/null
-succeeds "backups are configured" created backup configure "${direct[@]:0:2}" --password-secret password --schedule @yearly --no-prune
+succeeds "backups are configured" created backup configure --later "${direct[@]:0:2}" --password-secret password --schedule @yearly --no-prune
 succeeds "a backup is taken" "with 2 volumes" backup run
 
 echo damaged >a-volumes/notes/data.0/note
@@ -63,7 +63,7 @@ for name in a copy; do
 	{ of $name job stop notes --wait && of $name volume forget notes db && of $name backup resume; } || fail "cannot prepare $name"
 done >/dev/null
 succeeds "with a volume" "restored volume" of copy backup restore --volumes
-succeeds "it keeps one backup" "" of copy backup configure "${direct[@]:0:2}" --password-secret password --schedule @yearly --keep-last 1
+succeeds "it keeps one backup" "" of copy backup configure --later "${direct[@]:0:2}" --password-secret password --schedule @yearly --keep-last 1
 echo original >a-volumes/notes/data.0/note
 succeeds "the original takes a backup" "saved the backup" backup run
 output=$(of copy backup run 2>&1) || fail "the copy takes no backup: $output"

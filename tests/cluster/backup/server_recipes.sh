@@ -194,7 +194,7 @@ remove_dead() {
 
 # recovery.md, "Restore a cluster"
 restore_backup() {
-	must of a backup configure --repository "$work/repository" --password-secret password --schedule @yearly --node a
+	must of a backup configure --later --repository "$work/repository" --password-secret password --schedule @yearly --node a
 	must of a backup run
 	wipe_all
 	rm -rf ./?-volumes

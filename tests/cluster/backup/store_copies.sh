@@ -18,7 +18,7 @@ start a
 must of a status --wait
 must of a setting set problem_after 0s
 must of a secret put password <password.txt
-must of a backup configure --repository "$work/repository" --password-secret password --schedule @yearly --keep-last 1 --node a
+must of a backup configure --later --repository "$work/repository" --password-secret password --schedule @yearly --keep-last 1 --node a
 agent b --extension store
 must of b store put sensors door open
 rarely=(--extension store --extension-option store.sync_interval=1d)
@@ -79,6 +79,11 @@ must of b status --wait
 until_true "an empty successor is not whole" eval 'of a copies | grep -q "^store  *0  *1 .*b (copying)"'
 must of a kv delete cluster_backup/store_id
 fails "nor does it complete a backup, even if only the name is recorded" "its node b was replaced" backup run
+mkdir flaky
+printf '#!/bin/sh\ncase "$*" in *--include=*store.db) exit 1 ;; esac\nexec %s "$@"\n' "$(command -v restic)" >flaky/restic
+chmod +x flaky/restic
+PATH=$work/flaky:$PATH fails "a restore does not go on without the earlier store" "give the store up with --without-store" \
+	of drill backup restore --repository "$work/repository" --password-file password.txt
 succeeds "a restore takes the store from an earlier backup" "the store is taken from the backup" \
 	of drill backup restore --repository "$work/repository" --password-file password.txt
 must grep -qa open drill/extensions/store/store.db

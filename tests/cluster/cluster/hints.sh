@@ -68,7 +68,10 @@ advises 3 "does not use the HTTP API" ctl --address "$url" --timeout 100ms statu
 echo 'job once { exec = ["true"] }' >job.flow
 advises 2 "clusterctl job run" ctl run job.flow
 advises 1 'did you mean "retention"?' ctl setting set retension 1d
-advises 0 "3600 means milliseconds: 3.6s; for seconds, write 3600s" ctl setting set compare_every 3600
+advises 2 "3600 means milliseconds: 3.6s; for seconds, write 3600s" ctl setting set retention 3600
+advises 2 "write a plain number" ctl setting set retention_count 1m
+same "neither changes its setting" "$(ctl setting list | grep -c retention)" 0
+ctl setting set lost_after 0 || fail "0 needs a unit"
 echo 'workflow Echo(time: Duration) -> Duration { time }' >echo.flow
 advises 1 "clusterctl run FILE" ctl job run echo.flow
 advises 0 "argument 1 (time) has no unit, so 5 means milliseconds: 5ms" ctl run echo.flow 5

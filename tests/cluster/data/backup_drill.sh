@@ -28,7 +28,7 @@ of old token create leaver --role write >/dev/null
 of old kv put account balance-1000 >/dev/null
 until_true "the service runs" running_are old "$web" 1
 of old snapshot save backup.db --with-files 2>/dev/null || fail "no backup"
-of old snapshot save /dev/stdout 2>/dev/null | cat >piped.db
+of old snapshot save --without-files /dev/stdout 2>/dev/null | cat >piped.db
 of old job stop web >/dev/null
 of old job stop tick >/dev/null
 until_true "the old tasks end" is old 0 "SELECT count(*) AS n FROM allocation WHERE finished_ms IS NULL"

@@ -123,11 +123,11 @@ backup_details() {
 	value_of a "SELECT value FROM setting WHERE name = 'backup_approval'"
 }
 repository=(--repository "$work/repository" --password-secret pw)
-configure() { must backup configure "${repository[@]}"; }
+configure() { must backup configure --later "${repository[@]}"; }
 check_backup() {
 	local details=backup_details
 	must secret put pw <<<password
-	interrupt configure backup configure "${repository[@]}" --time-limit 5h
+	interrupt configure backup configure --later "${repository[@]}" --time-limit 5h
 }
 
 for subject in "${@:3}"; do

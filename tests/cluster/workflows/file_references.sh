@@ -26,7 +26,7 @@ ctl kv put dangling "{\"name\":\"x\",\"size\":1,\"sha256\":\"$(hash_of ways.flow
 put unused >/dev/null
 
 patience=60 until_true "a file that nothing refers to is deleted" test ! -e "$data/programs/$(hash_of unused)"
-has "a backup counts the others" "$(ctl snapshot save backup.db 2>&1)" "the 5 stored files"
+has "a backup counts the others" "$(ctl snapshot save backup.db --without-files 2>&1)" "the 5 stored files"
 ctl snapshot save backup.db --with-files 2>/dev/null || fail "no backup"
 for file in received queued nested sorted keyed; do
 	same "the $file file is kept" "$(ctl file get "$(hash_of $file)")" $file

@@ -131,10 +131,11 @@ same "those of retained instances stay" "$(ctl file get "$(hash_of tasked/up)" |
 
 printf '#!/bin/sh\nexec sleep 1000\n' >program.sh
 submitted=$(ctl submit program.sh) || fail "cannot submit a program"
-has "a backup says that it lacks the files" "$(ctl snapshot save bare.db 2>&1)" "does not include the"
+has "a backup says that it lacks the files" "$(ctl snapshot save bare.db --without-files 2>&1)" "does not include the"
 has "and so does restoring it" "$("$CLUSTERCTL" snapshot restore bare.db --data-dir bare 2>&1)" "missing or damaged"
-has "one in a pipe says that it is not trimmed" "$(ctl snapshot save >(cat >/dev/null) 2>&1)" "may contain deleted data"
-ctl snapshot save full.db --with-files 2>/dev/null || fail "the backup with files fails"
+has "a pipe cannot take the files" "$(ctl snapshot save /dev/null 2>&1)" "add --without-files"
+has "one in a pipe says that it is not trimmed" "$(ctl snapshot save --without-files >(cat >/dev/null) 2>&1)" "may contain deleted data"
+ctl snapshot save full.db 2>/dev/null || fail "the backup with files fails"
 cmp program.sh "full.db.files/$(hash_of program.sh)" || fail "it lacks the program of an active job"
 ctl job stop "$submitted" >/dev/null
 ctl setting set retention 1s >/dev/null || fail "the retention cannot be set"

@@ -128,8 +128,8 @@ static bool name_host_paths(const struct backup_snapshots *snapshots)
 }
 
 /* An incomplete backup may lack the store although the cluster had one. The search ends at the first complete backup. */
-static void find_earlier_store(struct backup *backup, const struct backup_snapshots *snapshots,
-                               const struct backup_snapshot *last)
+static int find_earlier_store(struct backup *backup, const struct backup_snapshots *snapshots,
+                              const struct backup_snapshot *last)
 {
 	static const char only_store[] = "--include=/" BACKUP_STORE;
 	const char *path = backup_staged(backup, BACKUP_STORE);
@@ -143,13 +143,16 @@ static void find_earlier_store(struct backup *backup, const struct backup_snapsh
 		if (backup_try_restic(backup, (struct restic_call){.words = words, .purpose = "download the store"}) !=
 		    0) {
 			unlink(path);
-			print_error("warning: cannot take the store from the backup %s: %s", one->id,
-			            backup->error.text);
-		} else if (access(path, F_OK) == 0) {
+			return backup_fail(
+				"cannot take the store from the backup %s: %s; try again, or give the store up "
+				"with --without-store",
+				one->id, backup->error.text);
+		}
+		if (access(path, F_OK) == 0)
 			fprintf(stderr, "That backup lacks the store, so the store is taken from the backup %s.\n",
 			        one->id);
-		}
 	}
+	return EXIT_DONE;
 }
 
 int backup_restore_cluster(struct backup *backup, const char *id, struct file_ids *damaged, struct slice *ret_manifest,
@@ -177,7 +180,7 @@ int backup_restore_cluster(struct backup *backup, const char *id, struct file_id
 	bool with_store = !flag_given(arguments_of(backup), "--without-store");
 	code = backup_download_cluster(backup, last, with_store, damaged);
 	if (code == EXIT_DONE && with_store)
-		find_earlier_store(backup, &snapshots, last);
+		code = find_earlier_store(backup, &snapshots, last);
 	if (code == EXIT_DONE && ret_manifest != NULL)
 		code = backup_read_manifest(backup, last, ret_manifest);
 	if (code != EXIT_DONE) {

@@ -56,9 +56,8 @@ int verify_backup_files(const char *backup, struct error *error)
 	}
 	if (bad > 0)
 		code = error_set(error, ERR_CORRUPT,
-		                 "%zu of the backup's stored files are missing or damaged in %s; save it again with "
-		                 "--with-files",
-		                 bad, directory);
+		                 "%zu of the backup's stored files are missing or damaged in %s; save it again", bad,
+		                 directory);
 	file_ids_finish(&files);
 	mem_free(directory);
 	return code;
@@ -96,11 +95,8 @@ int save_backup_files(struct context *context, const char *backup, bool include)
 	struct stat status;
 	size_t count;
 	if (stat(backup, &status) != 0 || !S_ISREG(status.st_mode)) {
-		if (include)
-			return error_set(&context->error, ERR_INVALID,
-			                 "--with-files needs a regular file, but %s is none", backup);
-		print_error("this backup does not include the files of workflows, if there are any. Unlike one in a "
-		            "regular file, it may contain deleted data and earlier values of keys");
+		print_error("unlike a backup in a regular file, this one may contain deleted data and earlier values "
+		            "of keys");
 		return 0;
 	}
 	char *directory = mem_format("%s.files", backup);
@@ -108,10 +104,7 @@ int save_backup_files(struct context *context, const char *backup, bool include)
 	if (code == 0 && include && files.count > 0)
 		code = download_all(context, &files, directory);
 	else if (code == 0 && count > 0)
-		print_error("the backup does not include the %zu stored files that it refers to; use --with-files",
-		            count);
-	else if (code == 0 && files.count > 0)
-		print_error("keys or jobs may name stored files, which only --with-files includes");
+		print_error("the backup does not include the %zu stored files that it refers to", count);
 	file_ids_finish(&files);
 	mem_free(directory);
 	return code;

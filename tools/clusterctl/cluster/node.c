@@ -1,3 +1,4 @@
+#include "aliases.h"
 #include "ask.h"
 #include "backup.h"
 #include "default_node.h"
@@ -268,11 +269,15 @@ int run_setting_set(struct context *context, const struct arguments *arguments)
 	Clusterd__Wire__SetSetting body = CLUSTERD__WIRE__SET_SETTING__INIT;
 	body.name = unconst(arguments->values[0]);
 	body.value = setting_value(body.name, arguments->values[1]);
-	int code = ask_simple(context, REQUEST_WITH(set_setting, &body), SLICE(""));
-	struct buffer warning = BUFFER_EMPTY;
-	if (code == EXIT_DONE && setting_warning(body.name, body.value, &warning))
-		fprintf(stderr, "clusterctl: warning: %s\n", buffer_string(&warning));
-	buffer_finish(&warning);
+	struct buffer mistake = BUFFER_EMPTY;
+	bool is_mistaken = setting_warning(body.name, body.value, &mistake);
+	/* `retention 3600` or `retention_count 1m` would delete most of the history at once. */
+	int code = is_mistaken && (setting_is_duration(body.name) || is_among(body.name, "retention_count,audit_count"))
+	                   ? FAIL_WITH(EXIT_USAGE, "the setting is unchanged: %s", buffer_string(&mistake))
+	                   : ask_simple(context, REQUEST_WITH(set_setting, &body), SLICE(""));
+	if (code == EXIT_DONE && is_mistaken)
+		print_error("warning: %s", buffer_string(&mistake));
+	buffer_finish(&mistake);
 	mem_free(body.value);
 	return code;
 }
@@ -385,11 +390,29 @@ static int save(struct context *context, const char *path, unsigned long long *r
 	return code;
 }
 
+/* Only a regular file can have a directory beside it. */
+static int check_room_for_files(struct context *context, const char *path, bool *include)
+{
+	struct stat status;
+	struct slice row;
+	if (!*include || stat(path, &status) != 0 || S_ISREG(status.st_mode))
+		return EXIT_DONE;
+	*include = false;
+	int code = ask_row(context, SQL(HAS_STORED_FILES), &row);
+	if (code == EXIT_DONE && row.size != 0)
+		code = FAIL_WITH(EXIT_USAGE, "%s is not a regular file, so the backup would lack the stored files; name a regular "
+		                             "file, or add --without-files", path);
+	return code;
+}
+
 int run_snapshot_save(struct context *context, const struct arguments *arguments)
 {
 	unsigned long long size = 0;
+	bool with_files = !flag_given(arguments, "--without-files");
+	if (!with_files && flag_given(arguments, "--with-files"))
+		return FAIL_WITH(EXIT_USAGE, "--with-files and --without-files cannot be combined");
 	int code = need_client(context);
-	if (code != 0)
+	if (code != 0 || (code = check_room_for_files(context, arguments->values[0], &with_files)) != 0)
 		return code;
 	char *target = realpath(arguments->values[0], NULL); /* a link stays one */
 	code = save(context, target != NULL ? target : arguments->values[0], &size);
@@ -397,6 +420,6 @@ int run_snapshot_save(struct context *context, const struct arguments *arguments
 	if (code != 0)
 		return report(context);
 	fprintf(stderr, "saved %llu bytes to %s\n", size, arguments->values[0]);
-	code = save_backup_files(context, arguments->values[0], flag_given(arguments, "--with-files"));
+	code = save_backup_files(context, arguments->values[0], with_files);
 	return code != 0 ? report(context) : EXIT_DONE;
 }

@@ -46,14 +46,14 @@ static const struct command_line commands[] = {
 	{
 		.words = "snapshot save",
 		.usage = "FILE",
-		.summary = "save a consistent backup of the catalog",
+		.summary = "save a consistent backup of the catalog, and its stored files in FILE.files",
 		.example = "clusterctl snapshot save backup.db",
 		.values_min = 1,
 		.values_max = 1,
 		.flags =
 			{
-				{"--with-files", NULL, NULL,
-                                 "also save the files that workflows refer to, in the directory FILE.files"},
+				{"--without-files", NULL, NULL, "leave out the stored files, as a pipe must"},
+				{"--with-files", NULL, NULL, "accepted; this is the default"},
 			},
 		.run = run_snapshot_save,
 		.takes_bytes = true,

@@ -264,6 +264,28 @@ static const char *usage_fault(const struct arguments *arguments, bool sends_fil
 	return NULL;
 }
 
+/* Without the setting `workflows`, a job may use the whole cluster. So a deployment that omits the option keeps it, and
+ * `text` is written again. */
+static int keep_workflows(struct context *context, const char *name, const struct pack *pack, struct buffer *text)
+{
+	struct buffer patterns = BUFFER_EMPTY;
+	struct slice row;
+	int code = ask_row(context, SQL(SERVING_SOURCE, name, ""), &row);
+	struct slice list = declared_setting(context, cell_text(context, row, 0), "workflows");
+	if (code != EXIT_DONE || list.size == 0)
+		return code;
+	if (json_check(list, NULL) != 0)
+		return FAIL_WITH(EXIT_USAGE, "the job has `workflows = %.*s`; give --workflows, or '*' for all",
+		                 SLICE_ARGS(list));
+	JSON_EACH (pattern, list)
+		buffer_format(&patterns, "%s%s", patterns.size != 0 ? "," : "", json_keep(&context->arena, pattern));
+	context->arguments = with_option(context, context->arguments, "--workflows",
+	                                 arena_string(&context->arena, slice_of(buffer_string(&patterns))));
+	buffer_finish(&patterns);
+	buffer_clear(text);
+	return options_write_job(context->arguments, name, pack, text) ? EXIT_DONE : EXIT_USAGE;
+}
+
 int run_deploy(struct context *context, const struct arguments *arguments)
 {
 	struct pack pack = {0};
@@ -278,6 +300,8 @@ int run_deploy(struct context *context, const struct arguments *arguments)
 		code = select_files(context, arguments, &pack);
 	if (code == EXIT_DONE && !options_write_job(arguments, buffer_string(&name), &pack, &text))
 		code = EXIT_USAGE;
+	if (code == EXIT_DONE && !flag_given(arguments, "--print") && !flag_given(arguments, "--workflows"))
+		code = keep_workflows(context, buffer_string(&name), &pack, &text);
 	if (code == EXIT_DONE && sends_files && flag_given(arguments, "--print"))
 		fputs("warning: once `job run` has sent them, the role read can read these files\n", stderr);
 	if (flag_given(arguments, "--dry-run"))

@@ -43,7 +43,8 @@ static const struct command_line commands[] = {
                                  "send this file or directory even if it would be left out; may be repeated"},
 				EXCLUDE_FLAG,
 				{"--workflows", NULL, "PATTERNS",
-                                 "what its functions may use besides its own names, such as 'Mail,Cart*' (default: "
+                                 "what its functions may use besides its own names, such as 'Mail,Cart*' (default: as "
+                                 "before, or "
                                  "all)"},
 				{"--token-env", NULL, "VARIABLE",
                                  "give its steps a token in this variable that can start the --workflows"},

@@ -1,37 +1,12 @@
-/* `workflow recreate --kept`: fetches the directory of a call's last failed attempt. The node sends a tar stream, as for
- * a volume, in which a symbolic link stays a link. */
+/* `workflow recreate --kept`: fetches the directory of a call's last failed attempt. */
 #include "ask.h"
+#include "kept_directory.h"
 #include "recreate.h"
 
 #include "base/memory.h"
-#include "os/file.h"
-#include "process/program.h"
 #include "queries/workflows.h"
 
-#include <errno.h>
 #include <inttypes.h>
-#include <sys/stat.h>
-#include <unistd.h>
-
-#define POLL_MS 100
-#define PENDING_MAX_MS 60000
-
-/* A failure can be recorded while the node is still stopping the program, or measuring its directory. */
-static int ask_node(struct context *context, Clusterd__Wire__FetchStep *body, Clusterd__Wire__ContinueVolume *stream)
-{
-	struct waiting waiting = {
-		.context = context, .interval = POLL_MS, .interval_max = 2000, .limit = PENDING_MAX_MS};
-	struct slice json;
-	int code;
-	while ((code = try_json(context, REQUEST_WITH(fetch_step, body), &json)) == 0 &&
-	       json_get_bool(json, "pending")) {
-		if (wait_more(&waiting, NULL) != 0)
-			return error_set(&context->error, ERR_TIMEOUT, "the directory is not ready yet; try again");
-	}
-	stream->node = body->node;
-	stream->transfer = (uint64_t)json_get_number(json, "transfer");
-	return code;
-}
 
 /* The catalog has only the node of the latest attempt. If an earlier one is wanted, any node may have it. */
 static int start_export(const struct recreation *recreation, Clusterd__Wire__ContinueVolume *stream)
@@ -55,8 +30,9 @@ static int start_export(const struct recreation *recreation, Clusterd__Wire__Con
 	          "--failed-kept-size. Leave out --kept to recreate the call",
 	          body.attempt);
 	JSON_EACH (node, nodes) {
-		body.node = (uint64_t)cell_number(node, 0);
-		if ((code = ask_node(context, &body, stream)) == 0 || code == ERR_DENIED)
+		stream->node = body.node = (uint64_t)cell_number(node, 0);
+		code = kept_directory_ask(context, REQUEST_WITH(fetch_step, &body), &stream->transfer);
+		if (code == 0 || code == ERR_DENIED)
 			return code;
 		if (code != ERR_NOT_FOUND)
 			error_set(&cause, code, "cannot fetch the directory from node %s: %s",
@@ -64,18 +40,6 @@ static int start_export(const struct recreation *recreation, Clusterd__Wire__Con
 	}
 	context->error = cause;
 	return cause.code;
-}
-
-static int download(struct context *context, Clusterd__Wire__ContinueVolume *stream, int file)
-{
-	int code;
-	while ((code = try_send(context, REQUEST_WITH(continue_volume, stream), SLICE(""))) == 0 &&
-	       context->last_reply.payload.size != 0) {
-		if (file_write_all(file, context->last_reply.payload) != 0)
-			return error_set(&context->error, ERR_IO, "cannot write the archive: %s", strerror(errno));
-		stream->offset += context->last_reply.payload.size;
-	}
-	return code;
 }
 
 int recreate_fetch_kept(const struct recreation *recreation)
@@ -89,23 +53,7 @@ int recreate_fetch_kept(const struct recreation *recreation)
 	if (code != 0)
 		return code;
 	char *target = mem_format("%s/failed", recreation->directory);
-	char *archive = mem_format("%s.tar", target);
-	const struct program_call tar = {
-		.argv = PROGRAM_ARGV("tar", "--extract", "--file=../failed.tar", "--no-same-owner",
-	                             "--no-same-permissions"),
-		.env = (const char *const[]){NULL}, /* TAR_OPTIONS must not apply */
-		.directory = target,
-		.package = "tar",
-	};
-	int file = open(archive, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-	if (file < 0 || mkdir(target, 0700) != 0)
-		code = error_set(&context->error, ERR_IO, "cannot create %s: %s", target, strerror(errno));
-	else if ((code = download(context, &stream, file)) != 0 || (code = program_run(&tar, &context->error)) != 0)
-		file_remove_tree(target);
-	if (file >= 0)
-		close(file);
-	unlink(archive);
-	mem_free(archive);
+	code = kept_directory_download(context, REQUEST_WITH(continue_volume, &stream), &stream, target);
 	mem_free(target);
 	return code;
 }
