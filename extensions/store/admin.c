@@ -153,7 +153,14 @@ void backup_expire(struct backup *backup)
 		backup_close(backup);
 }
 
+/* A restore would take a replica without its first copy for the whole store. */
 void store_handle_backup(struct store *store, const struct clusterd_rpc_message *message)
 {
-	store_serve(store, message, read_backup);
+	if (store->copy.fill == FILL_DONE)
+		store_serve(store, message, read_backup);
+	else
+		clusterd_rpc_fail(store->extension, message->call,
+		                  store->copy.fill == FILL_UNDECIDED ? CLUSTERD_ERR_BUSY : CLUSTERD_ERR_CONFLICT,
+		                  "this replica does not have its first copy of the store yet; save another one, which "
+		                  "`clusterctl copies` shows as whole");
 }

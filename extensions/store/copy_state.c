@@ -155,7 +155,7 @@ static void record_read(void *context, struct clusterd_reply *reply, const struc
 	if (strstr(rows, "\"first\"") != NULL) {
 		become_filled(store);
 	} else {
-		if (strstr(rows, "\"copying\"") != NULL)
+		if (strstr(rows, "\"copying\"") != NULL || strstr(rows, "\"filled\"") != NULL)
 			copy->fill = FILL_COPYING;
 		copy->pause_ms = 2 * copy->pause_ms < ASK_MAX_MS ? 2 * copy->pause_ms : ASK_MAX_MS;
 		clusterd_timer_set(copy->timer, copy->pause_ms);

@@ -7,6 +7,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #define FILE_FORMAT 1
 #define PURGE_BATCH 10000
@@ -331,6 +333,40 @@ int replica_copy(struct replica *replica, const char *path, struct clusterd_erro
 	sqlite3_free(sql);
 	*error = replica->failure;
 	return error->code;
+}
+
+/* The log of the deleted file must not be applied to the copy. */
+int replica_keep_file(struct replica *replica, struct clusterd_error *error)
+{
+	const char *path = replica->config.path;
+	if (replica->db == NULL || sqlite3_db_filename(replica->db, "main")[0] == '\0' || access(path, F_OK) == 0 ||
+	    errno != ENOENT) {
+		replica_begin(replica);
+		return replica_end(replica, error);
+	}
+	char *copy = sqlite3_mprintf("%s.new", path);
+	char *log = sqlite3_mprintf("%s-wal", path);
+	char *index = sqlite3_mprintf("%s-shm", path);
+	if (copy == NULL || log == NULL || index == NULL)
+		abort();
+	char *directory = sqlite3_mprintf("%.*s", (int)(strrchr(path, '/') - path), path);
+	if (directory != NULL)
+		mkdir(directory, 0700); /* It may have been deleted too. */
+	sqlite3_free(directory);
+	unlink(copy);
+	int code = replica_copy(replica, copy, error);
+	if (code == 0) {
+		close_file(replica);
+		unlink(log);
+		unlink(index);
+		if (rename(copy, path) != 0)
+			code = clusterd_error_set(error, CLUSTERD_ERR_IO, "cannot rename %s: %s", copy,
+			                          strerror(errno));
+	}
+	sqlite3_free(index);
+	sqlite3_free(log);
+	sqlite3_free(copy);
+	return code;
 }
 
 void replica_begin(struct replica *replica)

@@ -71,6 +71,8 @@ void replica_destroy(struct replica *replica);
 struct replica_stats replica_stats(const struct replica *replica);
 /* Writes a consistent copy to a new file. */
 int replica_copy(struct replica *replica, const char *path, struct clusterd_error *error);
+/* Opens the file. If it has been deleted since it was opened, this writes the records to a new one. */
+int replica_keep_file(struct replica *replica, struct clusterd_error *error);
 /* Renames the file to PATH.damaged and continues with an empty one. No round may be in progress. */
 int replica_set_aside(struct replica *replica, struct clusterd_error *error);
 

@@ -152,7 +152,8 @@ static void handle_client(void *context, const struct clusterd_rpc_message *mess
 		void (*handle)(struct store *store, const struct clusterd_rpc_message *message);
 	} methods[] = {{"replicas", store_handle_replicas}, {"forget", store_handle_forget},
 	               {"backup", store_handle_backup},     {"sync", handle_sync},
-	               {"handover", store_handle_handover}, {"resume", store_handle_resume}};
+	               {"handover", store_handle_handover}, {"resume", store_handle_resume},
+	               {"stop", store_handle_stop},         {"share", store_handle_share}};
 	for (size_t i = 0; i < sizeof methods / sizeof methods[0]; i++) {
 		if (strcmp(message->method, methods[i].name) == 0) {
 			methods[i].handle(context, message);
@@ -274,6 +275,8 @@ static bool choose_peer(struct store *store)
 static int purge(struct work *work)
 {
 	backup_expire(&work->store->backup);
+	if (replica_keep_file(work->store->replica, &work->error) != 0)
+		return work->error.code;
 	replica_begin(work->store->replica);
 	replica_purge(work->store->replica);
 	replica_scrub(work->store->replica);

@@ -66,7 +66,7 @@ struct store {
 	int64_t rebuilds;
 	struct copy_state copy;
 
-	struct handover *handover; /* in progress */
+	unsigned handovers; /* Those that are in progress and close the store. */
 	int64_t frozen_until_ms;
 	struct backup backup;
 };
@@ -133,9 +133,11 @@ void copy_state_round_advances(struct store *store); /* Call it only while no wo
 void copy_state_round_ends(struct store *store, bool complete, const struct clusterd_error *error);
 
 /* handover.c */
-#define FROZEN_TEXT "the store is closed because its node is leaving the cluster; use another node"
+#define FROZEN_TEXT "the store is closed because its node is stopping or leaving the cluster; use another node"
 bool store_is_frozen(const struct store *store);
 void store_handle_handover(struct store *store, const struct clusterd_rpc_message *message);
+void store_handle_stop(struct store *store, const struct clusterd_rpc_message *message);
+void store_handle_share(struct store *store, const struct clusterd_rpc_message *message);
 void store_handle_resume(struct store *store, const struct clusterd_rpc_message *message);
 
 /* admin.c */

@@ -159,7 +159,9 @@ static int save_together(struct saving *saving, const struct backup_volume *cons
 	int *copies = arena_alloc(&backup->arena, count * sizeof *copies);
 	int code = backup_read_keys(backup, volumes[0], &saving->keys);
 	if (volumes[0]->node_id == 0)
-		code = backup_fail("cannot read %s: its node %s is not alive", volumes[0]->label, volumes[0]->node);
+		code = backup_fail(
+			"cannot read %s: its node %s is not alive%s", volumes[0]->label, volumes[0]->node,
+			volumes[0]->name[0] == '/' ? "; to give the path up, run `clusterctl host-path forget`" : "");
 	else if (code == EXIT_SUCCESS && volumes[0]->plan.method == BACKUP_STOP)
 		code = backup_begin_pause(backup, volumes[0], &saving->pause);
 	for (size_t i = 0; i < count; i++)

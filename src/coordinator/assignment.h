@@ -43,6 +43,7 @@ enum task_wait {
 	TASK_WAIT_VOLUME_EXPORTED,
 	TASK_WAIT_VOLUME_STRAY,
 	TASK_WAIT_VOLUME_IN_DOUBT,
+	TASK_WAIT_HOST_PATH,
 	TASK_WAITS,
 };
 
@@ -52,6 +53,7 @@ enum task_wait {
 #define ALLOCATION_VOLUME_EXPORTED "waiting for the export of the volume "
 #define ALLOCATION_VOLUME_STRAY "waiting for a task of another data directory to release the volume "
 #define ALLOCATION_VOLUME_IN_DOUBT "waiting because the catalog has another stamp than the directory "
+#define ALLOCATION_HOST_PATH "waiting for the disk or directory of the host path "
 
 /* The result of the check `serves`. Sent in a TaskReport message. */
 enum task_serving { TASK_SERVING_UNKNOWN, TASK_SERVING_NO, TASK_SERVING_YES };

@@ -132,6 +132,12 @@ static enum replica_report store_report(struct host *host)
 	return state < sizeof states / sizeof *states ? states[state] : REPLICA_COPYING;
 }
 
+enum replica_report host_look_at_store(void *context)
+{
+	((struct host *)context)->next_store_look = 0;
+	return store_report(context);
+}
+
 void host_report_copies(struct host *host)
 {
 	struct own_copies own = {.store = store_report(host),

@@ -12,6 +12,7 @@
 #include "daemon/port_probes.h"
 #include "daemon/spare_memory.h"
 #include "daemon/storage/data_dir.h"
+#include "daemon/services/copy_checks.h"
 #include "daemon/services/desk.h"
 #include "daemon/services/volume_service.h"
 #include "daemon/dns/dns.h"
@@ -57,6 +58,7 @@ struct host {
 	struct local_backups *backups;   /* NULL on an agent */
 	struct file_keeper *file_keeper;
 	struct hold_review *holds;
+	struct copy_checks *copy_checks;
 	struct guests *guests;
 	struct reader *reader;
 	struct snapshots *snapshots;
@@ -163,6 +165,7 @@ host_request_handler host_serve_exec;
 host_request_handler host_serve_output;
 host_request_handler host_serve_volumes;
 host_request_handler host_serve_doctor;
+host_request_handler host_serve_copies;
 
 /* host_router.c */
 void host_open_router(struct host *host); /* after the HTTP and DNS servers */
@@ -179,6 +182,7 @@ enum isolation_level host_isolation_level(const struct host *host); /* tries the
 void host_review_faults(struct host *host);
 /* Tells the node the state of its own copies. Call it before each turn of the node. */
 void host_report_copies(struct host *host);
+enum replica_report host_look_at_store(void *context); /* It does not rely on an earlier look at the disk. */
 void host_protect_disk(void *context); /* the callback of protect_timer */
 void host_faults_status(const struct host *host, struct buffer *out);
 void host_announce_damage(struct host *host); /* after the loop has stopped, if that was the reason */

@@ -86,6 +86,10 @@ static int open_step_services(struct host *host, struct error *error)
 	const struct log_service_options options = {host->gatherer, host->config->name, executor_logs(host->executor), host->allocations};
 	host->holds = hold_review_create(host->loop, host->node, host->config->data_dir, allocations_retention(host->allocations),
 	                                 step_logs_retention(executor_logs(host->executor)));
+	host->copy_checks = copy_checks_create(
+		&(struct copy_checks_options){host->loop, host->config, host->node, host->gatherer, host->programs,
+	                                      host->allocations, &host->extensions, host->catalog_path,
+	                                      host_look_at_store, host});
 	allocations_watch_tokens(host->allocations, host_task_token_changed);
 	host->doctor = doctor_create(
 		host->loop, &(struct doctor_options){host->node, host->config, network_address(host->network), host_answer, host});
@@ -280,6 +284,8 @@ void host_close(struct host *host)
 	router_control_destroy(host->router);
 	discovery_destroy(host->discovery);
 	port_probes_destroy(host->port_probes);
+	copy_checks_destroy(host->copy_checks);
+	host->copy_checks = NULL;
 	file_keeper_destroy(host->file_keeper);
 	host->file_keeper = NULL;
 	log_service_destroy(host->logs);

@@ -71,6 +71,15 @@ void host_serve_doctor(void *context, uint64_t connection, uint32_t stream, cons
 		host_refuse_busy(host, connection, stream);
 }
 
+void host_serve_copies(void *context, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
+                       struct slice payload)
+{
+	struct host *host = context;
+	(void)payload;
+	if (copy_checks_request(host->copy_checks, connection, stream, request) != 0)
+		host_refuse_busy(host, connection, stream);
+}
+
 void host_serve_login(void *context, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request,
                       struct slice payload)
 {

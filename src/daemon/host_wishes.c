@@ -76,6 +76,8 @@ void host_answer(void *context, uint64_t connection, uint32_t stream, const Clus
 		doctor_answered(host->doctor, stream, response, payload);
 	else if (connection == HOLD_REVIEW_CONNECTION)
 		hold_review_answered(host->holds, stream, response, payload);
+	else if (connection == COPY_CHECKS_CONNECTION)
+		copy_checks_answered(host->copy_checks, stream, response, payload);
 	else if (connection == GATHER_CONNECTION)
 		gatherer_answered(host->gatherer, stream, response, payload);
 	else if ((connection & NODE_PEER_CONNECTION) != 0)
@@ -494,6 +496,7 @@ const struct node_host host_wishes = {
 	.clients.local[HOST_EXTENSIONS] = host_serve_extensions,
 	.clients.local[HOST_EXEC] = host_serve_exec,
 	.clients.local[HOST_OUTPUT] = host_serve_output,
+	.clients.local[HOST_COPIES] = host_serve_copies,
 	.clients.local[HOST_VOLUMES] = host_serve_volumes,
 	.clients.close = host_close_client,
 	.clients.closed = host_closed,

@@ -78,6 +78,7 @@ enum host_service {
 	HOST_LOGIN,
 	HOST_VOLUMES,
 	HOST_DOCTOR,
+	HOST_COPIES,
 	HOST_SERVICE_COUNT
 };
 typedef void host_request_handler(void *context, uint64_t connection, uint32_t stream,
@@ -557,6 +558,8 @@ struct own_copies {
 	bool has_files;
 };
 void node_set_own_copies(struct node *node, struct own_copies own);
+/* Lists all data as the nodes have last reported it. Only the leader may call it. Returns 0 or an error of the catalog. */
+int node_take_inventory(struct node *node, struct copy_inventory *inventory);
 /* Returns whether a server has its vote and its stored files, and a new replica of the store has its first copy.
  * `status --wait` waits for this. */
 bool node_has_joined(const struct node *node);

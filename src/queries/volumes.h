@@ -57,6 +57,17 @@
 	DRAINED_TASKS(" AND EXISTS (SELECT 1 FROM volume AS v WHERE v.job IN (j.name, 'all-jobs') AND " VOLUME_IS_OF_TASK \
 	" AND v.node = (SELECT name FROM node WHERE id = a.node))")
 
+/* The same with the tasks that have a host path on that node. */
+#define DRAINED_BOUND_WITH_PATHS \
+	DRAINED_TASKS(" AND (EXISTS (SELECT 1 FROM volume AS v WHERE v.job IN (j.name, 'all-jobs') AND " VOLUME_IS_OF_TASK \
+	" AND v.node = (SELECT name FROM node WHERE id = a.node)) OR EXISTS (SELECT 1 FROM host_path AS h" \
+	" WHERE h.job = j.name AND h.task = a.task AND h.node = (SELECT name FROM node WHERE id = a.node)))")
+
+/* The nodes that may take over the data of the node ?1: servers first, and those with few volumes. ?2 may name the only one. */
+#define RETIREMENT_TARGETS \
+	"SELECT name FROM node AS n WHERE state = 'alive' AND eligible AND coalesce(drain, '') = '' AND name <> ?1" \
+	" AND ?2 IN ('', name) ORDER BY role <> 'server', (SELECT count(*) FROM volume WHERE node = n.name), name"
+
 /* The members "volumes" and "alive" of ListHoldings, for the node with the name or id ?1. */
 #define VOLUMES_OF_NODE \
 	"SELECT json_object('volumes', json_group_array(json_object('job', job, 'name', name, 'task', task)), 'alive'," \

@@ -200,6 +200,8 @@ enum {
 	FEATURE_JOB_RESULTS =
 		12, /* The allocations of a batch job, and any program for a retry, last as long as the job. */
 	FEATURE_ROTATION_TIMES = 12,  /* `meta` says when the last value was re-encrypted from each cluster secret. */
+	FEATURE_HOST_PATHS = 12,      /* The table host_path has the paths of nodes to which tasks have written. */
+	FEATURE_KEPT_REPLICAS = 12,   /* A member that leaves does not give up the replicas of its predecessors. */
 	FEATURE_JOB_PROGRAMS = 12,    /* Every server has the view job_program. */
 	FEATURE_ELECTION_GROUPS = 12, /* A free election of a group goes to the node that leads the fewest. */
 	FEATURE_KAFKA_BRIDGE = 12,    /* Deletions fill unpublished_event, and `meta` has last_old_event. */

@@ -51,7 +51,7 @@ struct fetch {
 	unsigned round;
 	struct claim claim;
 	struct question question;
-	msec asked_at;
+	msec began, asked_at;
 	struct alarm alarm;
 	uint64_t received;
 	struct buffer piece; /* received, and not yet given to the host */
@@ -402,6 +402,7 @@ void replicator_fetch(struct replicator *replicator, const struct file_id *file,
 	if (fetch == NULL) {
 		fetch = mem_zero(sizeof *fetch);
 		file_key_set(&fetch->file, file->hash, file->size);
+		fetch->began = replicator->now;
 		fetch->claim.fetch = fetch;
 		fetch->question = (struct question){.answered = on_reply, .owner = fetch};
 		fetch->alarm = (struct alarm){.ring = on_alarm, .owner = fetch};
@@ -443,12 +444,22 @@ void replicator_serve_keep(struct replicator *replicator, msec now, uint64_t con
 		for (size_t i = 0; i < count; i++)
 			names[i] = slice_of(body->at[i]);
 		replicator_fetch(replicator, &file, FETCH_FOR_PEER, names, count);
+		local_files_watch_fetches(replicator);
 		progress.offset = fetches_received(replicator, &file);
 	}
 	if (error.code != 0)
 		action_refuse(replicator, connection, stream, &error);
 	else
 		action_respond(replicator, connection, stream, &progress);
+}
+
+msec fetches_oldest_for_peer(const struct replicator *replicator)
+{
+	for (const struct fetch *fetch = replicator->fetches; fetch != NULL; fetch = fetch->hh.next) {
+		if (fetch->purposes & FETCH_FOR_PEER)
+			return fetch->began;
+	}
+	return MSEC_NEVER;
 }
 
 uint64_t fetches_received(const struct replicator *replicator, const struct file_id *file)

@@ -118,6 +118,7 @@ void local_files_destroy(struct replicator *replicator);
 struct local_file *local_files_find(const struct replicator *replicator, const char *hash);
 struct local_file *local_files_first(const struct replicator *replicator);
 bool local_files_has(const struct replicator *replicator, const struct file_id *file); /* with that size */
+void local_files_watch_fetches(struct replicator *replicator); /* This node was told to keep a file that it lacks. */
 void local_files_list(const struct replicator *replicator, bool cached, struct file_ids *files);
 
 /* ---- released.c ---- */
@@ -155,6 +156,7 @@ void fetch_choose_source(struct replicator *replicator, struct fetch *fetch);
 bool fetch_awaits_room(const struct replicator *replicator, const struct fetch *fetch);
 void fetch_start(struct replicator *replicator, struct fetch *fetch);
 uint64_t fetch_remaining(const struct fetch *fetch);
+msec fetches_oldest_for_peer(const struct replicator *replicator); /* when it began, or MSEC_NEVER */
 uint64_t fetches_received(const struct replicator *replicator, const struct file_id *file);
 void fetches_file_added(struct replicator *replicator, const struct file_id *file);
 void fetches_destroy(struct replicator *replicator);

@@ -10,13 +10,18 @@
 #define IDLE_PERIOD_MS 150000  /* while the catalog refers to no file */
 #define BACKLOG_PERIOD_MS 2000 /* while `status --wait` may wait for a file that is no longer referenced */
 #define FULL_PERIOD_MS 1000    /* while the disk is full, and releasing files could help */
+#define SLOW_FETCH_MS 2000     /* A server whose copy takes longer may be left out of the majority. */
 #define REST_FACTOR 20         /* the pause after a search is at least this many times as long as the search */
 
 struct local_files {
 	struct local_file *files; /* by hash */
 	msec counted_until;
 	msec search_due;
-	bool was_behind; /* when a search was due */
+	msec rested_at;   /* The pause that the last search has earned ends at this time. */
+	bool is_outdated; /* Files have turned out to be missing since the present search began. */
+	struct alarm slow_fetches;
+	bool was_behind;  /* when a search was due */
+	bool was_cut_off; /* in the last turn */
 	bool searching;
 	msec search_began;
 	struct log_position search_position;
@@ -24,17 +29,21 @@ struct local_files {
 	bool searched, searched_as_voter, search_failed;
 };
 
+static void look_at_fetches(struct replicator *replicator, void *owner);
+
 void local_files_create(struct replicator *replicator)
 {
 	replicator->store = mem_zero(sizeof *replicator->store);
 	replicator->store->counted_until = replicator->options.agent ? MSEC_NEVER : 0;
 	replicator->store->was_behind = true;
+	replicator->store->slow_fetches.ring = look_at_fetches;
 }
 
 void local_files_destroy(struct replicator *replicator)
 {
 	while (replicator->store->files != NULL)
 		replicator_remove(replicator, replicator->store->files->id.hash);
+	alarm_set(replicator, &replicator->store->slow_fetches, MSEC_NEVER);
 	mem_free(replicator->store);
 }
 
@@ -143,6 +152,34 @@ void replicator_set_full(struct replicator *replicator, bool full)
 	replicator->full = full;
 }
 
+/* The pause after the last search is kept, so that searches take a bounded share of the time. */
+void replicator_search_soon(struct replicator *replicator)
+{
+	struct local_files *store = replicator->store;
+	store->settled_index = 0;
+	store->search_due = msec_earlier(store->search_due, store->rested_at);
+	store->is_outdated = store->searching;
+}
+
+/* The leader commits a reference as soon as a majority has the file. A server that is still fetching it must learn of that,
+ * because it tells the others only of files that a search has found missing. */
+static void look_at_fetches(struct replicator *replicator, void *owner)
+{
+	msec oldest = fetches_oldest_for_peer(replicator);
+	(void)owner;
+	if (oldest == MSEC_NEVER)
+		return;
+	if (replicator->now - oldest >= SLOW_FETCH_MS)
+		replicator_search_soon(replicator);
+	local_files_watch_fetches(replicator);
+}
+
+void local_files_watch_fetches(struct replicator *replicator)
+{
+	if (!replicator->options.agent)
+		alarm_advance(replicator, &replicator->store->slow_fetches, replicator->now + SLOW_FETCH_MS);
+}
+
 /* Up to the entry that gives a server its vote, a majority may have included its predecessor, whose copies are gone. So
  * the backlog is listed again once that entry is applied. */
 static bool has_new_vote(const struct local_files *store, struct log_position position)
@@ -156,6 +193,9 @@ bool replicator_begin_search(struct replicator *replicator, msec now, struct log
 	assert(!replicator->options.agent);
 	store->searched_as_voter &= position.votes;
 	store->search_position.votes &= position.votes;
+	if (store->was_cut_off && position.caught_up) /* Files may have been stored without this server. */
+		replicator_search_soon(replicator);
+	store->was_cut_off = !position.caught_up && store->searched;
 	bool lists_backlog = !store->searched || has_new_vote(store, position);
 	/* A file that was on a majority of the former voters may now be on one server, and the leader must learn of that. */
 	bool has_other_voters = position.configuration != store->search_position.configuration &&
@@ -236,7 +276,10 @@ void replicator_searched(struct replicator *replicator, msec now, const struct f
 	store->settled_index = 0;
 	msec pause = period(replicator, inventory != NULL ? take_inventory(replicator, inventory) : BACKLOG_PERIOD_MS);
 	msec rest = (now - store->search_began) * REST_FACTOR;
+	store->rested_at = now + (rest > FULL_PERIOD_MS ? rest : FULL_PERIOD_MS);
 	store->search_due = now + (rest > pause ? rest : pause);
+	if (store->is_outdated)
+		replicator_search_soon(replicator);
 }
 
 struct file_backlog replicator_backlog(const struct replicator *replicator)

@@ -127,6 +127,7 @@ struct file_handover replicator_hand_over(struct replicator *replicator, msec no
 /* Call it after each turn of the node, and at replicator_search_deadline. If it returns true, search a catalog that has
  * at least the applied entries, and call replicator_searched. `inventory` is NULL if the search has failed. */
 bool replicator_begin_search(struct replicator *replicator, msec now, struct log_position position);
+void replicator_search_soon(struct replicator *replicator); /* The host has found that referenced files are missing. */
 msec replicator_search_deadline(const struct replicator *replicator);
 void replicator_searched(struct replicator *replicator, msec now, const struct file_inventory *inventory);
 struct file_backlog replicator_backlog(const struct replicator *replicator);

@@ -79,12 +79,16 @@
 	X(MEMBERS, READ, THIS_NODE, READ, members_blocks, request_members, .intercept = request_members_forwarded) \
 	X(DIAGNOSE, READ, NAMED_NODE, READ, never, request_local, .service = HOST_DOCTOR) \
 	X(CREATE_LOGIN_CODE, CONTROL, THIS_NODE, READ, never, request_local, .service = HOST_LOGIN) \
-	X(LIST_SECRET_KEYS, READ, THIS_NODE, READ, never, request_list_secret_keys, ) \
+	X(LIST_SECRET_KEYS, READ, THIS_NODE, READ, never, request_list_secret_keys, .intercept = request_secret_keys_forwarded) \
 	X(LEAVE, CONTROL, THIS_NODE, ADMIN, never, request_leave, .audit = {"member leave", NULL}) \
 	X(HAND_OVER_FILES, CONTROL, THIS_NODE, ADMIN, never, request_hand_over_files, \
 	  .audit = {"member hand over", NULL}) \
 	X(LIST_HOLDINGS, READ, LEADER, READ, never, request_list_holdings, ) \
-	X(LIST_COPIES, READ, LEADER, READ, never, request_list_copies, ) \
+	X(LIST_COPIES, READ, LEADER, READ, never, request_list_copies, .service = HOST_COPIES) \
+	X(CHECK_COPIES, READ, NAMED_NODE, ADMIN, never, request_local, .service = HOST_COPIES) \
+	X(ADOPT_HOST_PATH, WRITE, LEADER, ADMIN, never, request_change_host_path, .audit = {"host-path adopt", "path"}) \
+	X(FORGET_HOST_PATH, WRITE, LEADER, ADMIN, never, request_change_host_path, \
+	  .frees_space = true, .audit = {"host-path forget", "path"}) \
 	X(FORGET_REPLICA, CONTROL, LEADER, ADMIN, never, request_forget_replica, .audit = {"store forget", "member"}) \
 	X(REMOVE, CONTROL, LEADER, ADMIN, never, request_remove, .audit = {"member remove", "member"}) \
 	X(PROMOTE, CONTROL, LEADER, ADMIN, never, request_promote, .audit = {"member promote", "member"}) \

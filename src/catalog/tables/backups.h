@@ -11,8 +11,6 @@
 #define BACKUP_KEY_ORIGIN "cluster_backup/origin"     /* restic's host name for them; it survives a restore */
 #define BACKUP_KEY_CURRENT "cluster_backup/current"   /* the id of the newest run; in a backup, therefore, its own */
 #define BACKUP_KEY_LIST "cluster_backup/list"         /* what `backup list` shows */
-#define BACKUP_KEY_STORE "cluster_backup/store"       /* the node whose replica of the store was saved last */
-#define BACKUP_KEY_STORE_ID "cluster_backup/store_id" /* {id, name} of that node; releases before 0.10 leave it stale */
 #define BACKUP_KEY_VERIFIED "cluster_backup/verified" /* {time_ms, part} of the last verification that has passed */
 #define BACKUP_KEY_DAMAGE "cluster_backup/damage"     /* what a verification has found, until a full one passes */
 /* Followed by the cluster's id. The value is a backup that an ancestor has taken since `backup take-over`. */

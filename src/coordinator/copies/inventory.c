@@ -58,6 +58,7 @@ static struct data_set *add_data(struct copy_inventory *inventory, enum data_kin
 	struct data_set *data = arena_alloc(&inventory->arena, sizeof *data);
 	*data = (struct data_set){.kind = kind,
 	                          .name = arena_string(&inventory->arena, name),
+	                          .stamp = "",
 	                          .copies = arena_alloc(&inventory->arena, copies_max * sizeof *data->copies)};
 	*(inventory->last != NULL ? &inventory->last->next : &inventory->first) = data;
 	inventory->last = data;
@@ -102,8 +103,8 @@ static bool is_replica(const struct copy_inventory *inventory, const struct memb
 static void count_store(struct copy_inventory *inventory)
 {
 	static const enum copy_state states[] = {
-		[REPLICA_NONE] = COPY_UNLOADED, [REPLICA_UNLOADED] = COPY_UNLOADED, [REPLICA_DAMAGED] = COPY_DAMAGED,
-		[REPLICA_NEW] = COPY_ARRIVING,  [REPLICA_COPYING] = COPY_ARRIVING,  [REPLICA_BEHIND] = COPY_BEHIND,
+		[REPLICA_NONE] = COPY_MISSING, [REPLICA_UNLOADED] = COPY_UNLOADED, [REPLICA_DAMAGED] = COPY_DAMAGED,
+		[REPLICA_NEW] = COPY_ARRIVING, [REPLICA_COPYING] = COPY_ARRIVING,  [REPLICA_BEHIND] = COPY_BEHIND,
 		[REPLICA_WHOLE] = COPY_WHOLE,
 	};
 	struct data_set *store = NULL;
@@ -114,13 +115,19 @@ static void count_store(struct copy_inventory *inventory)
 		if (store == NULL)
 			store = add_data(inventory, DATA_STORE, SLICE("store"), inventory->member_count);
 		/* A replica accepts writes before it has its first copy. */
-		add_copy(store, member, states[member->store], true);
+		add_copy(store, member, replica_is_lost(inventory, member) ? COPY_MISSING : states[member->store],
+		         true);
 	}
 }
 
 void inventory_count(struct copy_inventory *inventory)
 {
 	const struct member_facts *const end = inventory->members + inventory->member_count;
+	struct data_set *single = inventory->first;
+	struct data_set *last = inventory->last;
+	while (single != NULL && single->kind < DATA_VOLUME)
+		single = single->next;
+	inventory->first = inventory->last = NULL;
 	struct data_set *catalog = add_data(inventory, DATA_CATALOG, SLICE("catalog"), inventory->member_count);
 	struct data_set *files = NULL;
 	for (const struct member_facts *member = inventory->members; member < end && files == NULL; member++) {
@@ -135,6 +142,8 @@ void inventory_count(struct copy_inventory *inventory)
 			add_copy(files, member, has_all_files(member) ? COPY_WHOLE : COPY_ARRIVING, member->has_files);
 	}
 	count_store(inventory);
+	inventory->last->next = single;
+	inventory->last = single != NULL ? last : inventory->last;
 }
 
 /* The volume's node may no longer be a member. */
@@ -149,14 +158,24 @@ static const struct member_facts *owner_named(struct copy_inventory *inventory, 
 	return unknown;
 }
 
-void inventory_add_volume(struct copy_inventory *inventory, struct slice name, const char *node, bool is_on_disk,
-                          const char *target)
+struct data_set *inventory_add_volume(struct copy_inventory *inventory, struct slice name, const char *node,
+                                      bool is_on_disk, const char *target)
 {
 	assert(inventory->first != NULL);
 	struct data_set *volume = add_data(inventory, DATA_VOLUME, name, 2);
 	add_copy(volume, owner_named(inventory, node), is_on_disk ? COPY_WHOLE : COPY_MISSING, is_on_disk);
 	if (target[0] != '\0')
 		add_copy(volume, owner_named(inventory, target), COPY_ARRIVING, false);
+	return volume;
+}
+
+struct data_set *inventory_add_path(struct copy_inventory *inventory, enum data_kind kind, struct slice path,
+                                    const char *node)
+{
+	assert(inventory->first != NULL);
+	struct data_set *data = add_data(inventory, kind, path, 1);
+	add_copy(data, owner_named(inventory, node), COPY_WHOLE, true);
+	return data;
 }
 
 /* ---- Questions ---- */
@@ -181,7 +200,7 @@ size_t data_whole_copies(const struct data_set *data)
 size_t data_wanted_copies(const struct data_set *data)
 {
 	size_t count = 0;
-	if (data->kind == DATA_VOLUME)
+	if (data->kind >= DATA_VOLUME)
 		return 1;
 	for (size_t i = 0; i < data->count; i++) {
 		size_t first = 0;
@@ -222,7 +241,10 @@ bool inventory_has_unknown_writes(const struct copy_inventory *inventory, const 
 {
 	bool is_stopped = member->presence == MEMBER_LIVE ? member->store < REPLICA_DAMAGED
 	                                                  : member->presence == MEMBER_DOWN;
-	return is_stopped && is_replica(inventory, member);
+	/* The last copy has nobody to share its writes with. */
+	bool is_cut_off = member->has_unshared_writes && is_replica(inventory, member) &&
+	                  !data_depends_on(inventory_find(inventory, DATA_STORE), member);
+	return is_cut_off || (is_stopped && is_replica(inventory, member));
 }
 
 bool inventory_may_lose(const struct copy_inventory *inventory, const struct member_facts *member)

@@ -2,7 +2,8 @@
  * one now, and what is on its way. Everything that tells an operator "safe to go on" reads it: `clusterctl copies`,
  * `status --wait`, the problems about copies, `member leave` and `member remove`, and backups.
  *
- * It is a pure function of facts about the members, which node/cluster/copies.c collects. It replicates nothing. Members are
+ * It is a pure function of facts about the members, which node/cluster/copies.c collects. Before anybody acts on it, the
+ * members confirm those facts (checks.h). It replicates nothing. Members are
  * told apart by id, because a rebuilt node has the name of its predecessor but none of its data. */
 #ifndef CLUSTERD_COORDINATOR_COPIES_INVENTORY_H
 #define CLUSTERD_COORDINATOR_COPIES_INVENTORY_H
@@ -13,7 +14,16 @@
 #include <stdint.h>
 
 /* A new kind also needs data in tests/cluster/backup/server_recipes.sh, which fails without it. */
-enum data_kind { DATA_CATALOG, DATA_STORED_FILES, DATA_STORE, DATA_VOLUME, DATA_KIND_COUNT };
+enum data_kind {
+	DATA_CATALOG,
+	DATA_STORED_FILES,
+	DATA_STORE,
+	DATA_VOLUME, /* This kind and the following ones have a single copy. */
+	DATA_HOST_PATH,
+	DATA_REPOSITORY,
+	DATA_KIND_COUNT
+};
+extern const char *const data_kind_names[DATA_KIND_COUNT];
 
 enum copy_state {
 	COPY_WHOLE,
@@ -56,6 +66,7 @@ struct member_facts {
 	const char *name;
 	enum member_presence presence;
 	bool is_server, votes;
+	bool can_check; /* The member's release serves CheckCopies. */
 
 	bool has_log; /* The server keeps up with the leader's log. */
 	uint64_t entries_missing;
@@ -68,6 +79,7 @@ struct member_facts {
 
 	enum replica_report store;
 	enum replica_record record;
+	bool has_unshared_writes; /* The replica was asked to send its writes to another one, and has failed. */
 };
 
 struct data_copy {
@@ -76,10 +88,12 @@ struct data_copy {
 	bool has_data; /* The member has some of the data, or had some when it last ran. */
 };
 
-/* A data set is the catalog, all stored files, the store, or one volume. */
+/* A data set is the catalog, all stored files, the store, one volume, one host path, or the repository of backups. */
 struct data_set {
 	enum data_kind kind;
 	const char *name;
+	const char *stamp; /* The catalog expects this stamp of a volume or host path. It may be empty. */
+	bool is_optional;  /* No job relies on the host path, so it is listed only while it exists. */
 	struct data_copy *copies;
 	size_t count;
 	struct data_set *next;
@@ -97,11 +111,15 @@ struct copy_inventory {
 struct member_facts *inventory_add_member(struct copy_inventory *inventory, uint64_t id, struct slice name);
 /* Returns NULL if there is none. */
 struct member_facts *inventory_find_member(const struct copy_inventory *inventory, uint64_t id);
-/* Lists the catalog, and the stored files and the store if the cluster has any. No member can be added afterwards. */
+/* Lists the catalog, and the stored files and the store if the cluster has any. No member can be added afterwards. Call it again after
+ * the facts of a member have changed. */
 void inventory_count(struct copy_inventory *inventory);
 /* A volume belongs to the member that has the name `node` now. `target` is the node to which it is moving, or "". */
-void inventory_add_volume(struct copy_inventory *inventory, struct slice name, const char *node, bool is_on_disk,
-                          const char *target);
+struct data_set *inventory_add_volume(struct copy_inventory *inventory, struct slice name, const char *node,
+                                      bool is_on_disk, const char *target);
+/* The same for a host path or the repository. It counts as whole until its node has been asked. */
+struct data_set *inventory_add_path(struct copy_inventory *inventory, enum data_kind kind, struct slice path,
+                                    const char *node);
 void inventory_finish(struct copy_inventory *inventory);
 
 /* Returns NULL if there is none. */
@@ -112,8 +130,8 @@ size_t data_wanted_copies(const struct data_set *data);
 bool data_depends_on(const struct data_set *data, const struct member_facts *member);
 /* Returns whether the voters that have the log are too few for a quorum without this member. */
 bool inventory_quorum_needs(const struct copy_inventory *inventory, const struct member_facts *member);
-/* Returns whether the member has a replica of the store that is down or unloaded. Nobody knows which writes such a
- * replica has accepted last. */
+/* Returns whether the member has a replica of the store that is down or unloaded, or that has failed to send its writes to
+ * another. Nobody knows which writes such a replica has accepted last. */
 bool inventory_has_unknown_writes(const struct copy_inventory *inventory, const struct member_facts *member);
 bool inventory_may_lose(const struct copy_inventory *inventory, const struct member_facts *member);
 
@@ -125,6 +143,9 @@ const struct member_facts *inventory_successor(const struct copy_inventory *inve
 
 /* Returns whether the member runs a replica that has had its first copy. */
 bool replica_is_filled(const struct member_facts *member);
+/* Returns whether the member runs, but no longer has the filled replica that the catalog records, and no running member has
+ * one that it could copy. */
+bool replica_is_lost(const struct copy_inventory *inventory, const struct member_facts *member);
 /* Returns what the catalog should record of the member's replica. */
 enum replica_record replicas_decide(const struct copy_inventory *inventory, const struct member_facts *member);
 /* Returns whether the member's replica lacks its first copy, and can expect to get it. */

@@ -3,8 +3,8 @@
 
 #include "base/json_writer.h"
 
-static const char *const kind_names[] = {"catalog", "stored_files", "store", "volume"};
-_Static_assert(sizeof kind_names / sizeof *kind_names == DATA_KIND_COUNT, "each kind of data has a name");
+const char *const data_kind_names[DATA_KIND_COUNT] = {"catalog", "stored_files", "store",
+                                                      "volume",  "host_path",    "repository"};
 
 static void write_copy(struct json_writer *json, enum data_kind kind, const struct data_copy *copy)
 {
@@ -35,7 +35,7 @@ static void write_copy(struct json_writer *json, enum data_kind kind, const stru
 static void begin_data(struct json_writer *json, const struct data_set *data)
 {
 	json_begin_object(json, NULL);
-	json_write_string(json, "kind", kind_names[data->kind]);
+	json_write_string(json, "kind", data_kind_names[data->kind]);
 	json_write_string(json, "name", data->name);
 }
 
@@ -83,7 +83,7 @@ void inventory_print(const struct copy_inventory *inventory, struct buffer *out)
 	json_begin_object(&json, NULL);
 	json_begin_array(&json, "kinds");
 	for (size_t i = 0; i < DATA_KIND_COUNT; i++)
-		json_write_string(&json, NULL, kind_names[i]);
+		json_write_string(&json, NULL, data_kind_names[i]);
 	json_end_array(&json);
 	json_begin_array(&json, "data");
 	for (const struct data_set *data = inventory->first; data != NULL; data = data->next)

@@ -56,6 +56,19 @@ static void rule_damaged_replica(struct problem_list *list, const struct member_
 	               "the store shows.");
 }
 
+static void rule_emptied_replica(struct problem_list *list, const struct member_facts *member)
+{
+	struct buffer name = BUFFER_EMPTY;
+	shell_word_append(&name, member->name);
+	problem_remedy(list,
+	               problem_add(list, PROBLEM_REPLICA_LOST, slice_of(member->name),
+	                           "its replica of the store has lost its file, and no running node has another"),
+	               "Start a node that has a replica, put the disk back, or restore the store from a backup as the "
+	               "manual's page on the store shows. To give up the data, run: clusterctl store forget %s",
+	               buffer_string(&name));
+	buffer_finish(&name);
+}
+
 static void rule_lost_replica(struct problem_list *list, const struct copy_inventory *inventory,
                               const struct data_set *store, const struct member_facts *former)
 {
@@ -99,6 +112,8 @@ void rule_copies(struct problem_list *list, const struct copy_inventory *invento
 	for (size_t i = 0; store != NULL && i < store->count; i++) {
 		if (store->copies[i].state == COPY_GONE)
 			rule_lost_replica(list, inventory, store, store->copies[i].member);
+		if (replica_is_lost(inventory, store->copies[i].member))
+			rule_emptied_replica(list, store->copies[i].member);
 		if (store->copies[i].state == COPY_DAMAGED && count_filled(store) == 0)
 			rule_damaged_replica(list, store->copies[i].member);
 	}

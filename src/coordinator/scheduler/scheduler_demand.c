@@ -15,7 +15,7 @@ static uint32_t least(uint32_t one, uint32_t other)
 bool task_may_go_to(const struct scheduler *scheduler, struct job *job, uint32_t task, uint32_t slot)
 {
 	bool required = false;
-	if (job->settings->volume_count > 0)
+	if (job_may_have_data(job->settings))
 		return home_slot(scheduler, job, task, &required) == slot || !required;
 	return job->settings->placement != JOB_PINNED ||
 	       (task < job->settings->node_count && job_pins(scheduler, job)[task] == slot);
@@ -25,7 +25,7 @@ bool task_may_go_to(const struct scheduler *scheduler, struct job *job, uint32_t
 static uint32_t count_untied(const struct scheduler *scheduler, struct job *job, uint32_t slot, uint32_t most)
 {
 	uint32_t count = 0;
-	if (job->settings->volume_count == 0 && job->settings->placement != JOB_PINNED)
+	if (!job_may_have_data(job->settings) && job->settings->placement != JOB_PINNED)
 		return least(job->ready, most);
 	for (size_t i = 0; i < job->range_count; i++) {
 		for (uint32_t task = job->ranges[i].from; task < job->ranges[i].to && count < most; task++)

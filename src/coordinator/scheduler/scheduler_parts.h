@@ -676,7 +676,7 @@ uint32_t home_slot(const struct scheduler *scheduler, struct job *job, uint32_t 
 void homes_reserve(struct scheduler *scheduler, const struct job *job, int sign);
 static inline bool job_reserves_homes(const struct job *job)
 {
-	return job->settings->max_per_node != 0 && job->settings->volume_count != 0;
+	return job->settings->max_per_node != 0 && job_may_have_data(job->settings);
 }
 
 /* --- scheduler_place.c ---------------------------------------------------------------------------------------------- */

@@ -264,7 +264,8 @@ uint32_t preempt(struct scheduler *scheduler, struct job *job)
 		return NO_SLOT;
 	if (job->replacement != NULL && (job->replacement->stops_first || !job->replacement->asked.may_preempt))
 		return NO_SLOT;
-	for (size_t i = 0; job->settings->volume_count > 0 && i < job->range_count; i++) {
+	bool has_homes = job->settings->volume_count > 0 || (job_stays_with_paths(job->settings) && job->replacement == NULL);
+	for (size_t i = 0; has_homes && i < job->range_count; i++) {
 		for (uint32_t task = job->ranges[i].from; task < job->ranges[i].to; task++) {
 			bool required;
 			job->placing = task;
@@ -279,7 +280,7 @@ uint32_t preempt(struct scheduler *scheduler, struct job *job)
 				return strike(scheduler, job, task, &bargain);
 		}
 	}
-	if (job->settings->volume_count > 0)
+	if (has_homes)
 		return NO_SLOT;
 	if (!job_is_system(job) && job->settings->placement == JOB_PINNED) {
 		const uint32_t *pins = job_pins(scheduler, job);

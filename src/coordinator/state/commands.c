@@ -16,6 +16,7 @@
 #include "coordinator/state/instances/fork.h"
 #include "coordinator/state/instances/paused_processes.h"
 #include "coordinator/state/instances/queues.h"
+#include "coordinator/state/jobs/host_paths.h"
 #include "coordinator/state/jobs/images.h"
 #include "coordinator/state/cluster/secrets.h"
 #include "coordinator/state/cluster/stored_files.h"
@@ -45,6 +46,8 @@ static int apply_node(struct machine *machine, const Log__Entry *command)
 		code = former_nodes_note(machine, &row);
 	if (code == 0)
 		code = store_replicas_note_node(machine, &row);
+	if (code == 0)
+		code = host_paths_note_node(machine, &row);
 	if (code != 0)
 		return code;
 	if (gone)

@@ -57,7 +57,8 @@ static void ask_nodes(struct gatherer *gatherer, struct gathering *gathering)
 	gatherer->next_stream += (uint32_t)gathering->node_count;
 	for (uint32_t i = 0; i < gathering->node_count; i++) {
 		Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-		request.timeout_ms = NODE_TIMEOUT_MS;
+		request.timeout_ms = gathering->handler->timeout_ms != 0 ? gathering->handler->timeout_ms
+		                                                         : NODE_TIMEOUT_MS;
 		gathering->handler->prepare(gathering, gathering->nodes[i].id, &request);
 		if (gathering->nodes[i].awaited)
 			node_request(gatherer->node, GATHER_CONNECTION, gathering->first_stream + i, &request,
@@ -112,6 +113,8 @@ static void gathering_destroy(struct gatherer *gatherer, struct gathering *gathe
 {
 	TAILQ_REMOVE(&gatherer->gatherings, gathering, link);
 	gatherer->count--;
+	if (gathering->handler->finish != NULL)
+		gathering->handler->finish(gathering);
 	arena_finish(&gathering->arena);
 	mem_free(gathering->nodes);
 	mem_free(gathering);

@@ -1,5 +1,5 @@
 /* Sends a request to every live node, this one included, and gathers the responses. It serves what each node keeps for
- * itself: the logs of steps and the samples of usage. */
+ * itself: the logs of steps, the samples of usage, and its copies of the cluster's data. */
 #ifndef CLUSTERD_DAEMON_SERVICES_GATHER_H
 #define CLUSTERD_DAEMON_SERVICES_GATHER_H
 
@@ -45,6 +45,8 @@ struct gather_handler {
 	void (*prepare)(struct gathering *gathering, uint64_t node, Clusterd__Wire__Request *request);
 	/* Writes the members of the response, except for "unavailable", which lists the names of such nodes. */
 	void (*write)(struct gathering *gathering, struct json_writer *json);
+	void (*finish)(struct gathering *gathering); /* Frees the caller's state. It may be NULL. */
+	uint32_t timeout_ms;                         /* Each node has this long to respond. 0 selects the default. */
 };
 
 struct gatherer *gatherer_create(struct loop *loop, struct node *node, desk_answer *answer, void *context);

@@ -186,7 +186,7 @@ static void write_collected(struct gathering *gathering, struct json_writer *jso
 int log_service_request(struct log_service *service, uint64_t connection, uint32_t stream,
                         const Clusterd__Wire__ReadLogs *request)
 {
-	static const struct gather_handler handler = {prepare_request, write_collected};
+	static const struct gather_handler handler = {.prepare = prepare_request, .write = write_collected};
 	struct gatherer *gatherer = service->options.gatherer;
 	bool local = request->local_size != 0;
 	if (local && service->reading_count >= READINGS_MAX)

@@ -11,6 +11,7 @@
 #include "daemon/services/volume_archive.h"
 #include "daemon/services/volume_moves.h"
 #include "daemon/services/volume_pauses.h"
+#include "executor/tasks/host_paths.h"
 #include "executor/tasks/start_check.h"
 #include "executor/tasks/volume_files.h"
 #include "executor/tasks/volume_records.h"
@@ -525,12 +526,13 @@ static int prepare_host_path(struct errand *errand, const Clusterd__Wire__Volume
 		return error_set(error, ERR_DENIED,
 		                 "its node has the option sandbox-strict; save it with a command, or `skip` it");
 	struct stat status;
+	if (!host_path_check(body->name, body->stamp, (char[HOST_PATH_STAMP_SIZE]){0}))
+		return error_set(error, ERR_CONFLICT, "it is not what its tasks have used; " HOST_PATH_REMEDY);
 	if (stat(body->name, &status) != 0)
 		return error_set(error, ERR_NOT_FOUND, "its node has no such directory or file");
 	if (!S_ISDIR(status.st_mode) && (!S_ISREG(status.st_mode) || body->action != ACTION(EXPORT)))
-		return error_set(
-			error, ERR_INVALID,
-			"it is not a directory; give a regular file `stop` or `live`, and anything else `skip`");
+		return error_set(error, ERR_INVALID,
+		                 "it is not a directory; give a regular file `stop` or `live`, anything else `skip`");
 	errand->action = body->action;
 	errand->live = true;
 	errand->transfer = service->next_id++;

@@ -308,7 +308,7 @@ static void write_parts(struct gathering *gathering, struct json_writer *json)
 int usage_service_request(struct usage_service *service, uint64_t connection, uint32_t stream,
                           const Clusterd__Wire__ReadUsage *request)
 {
-	static const struct gather_handler handler = {prepare_request, write_parts};
+	static const struct gather_handler handler = {.prepare = prepare_request, .write = write_parts};
 	if (request->span_ms > USAGE_SPAN_MAX_MS || request->until_ms > (request->span_ms > 0 ? INT64_MAX / 2 : 0)) {
 		gatherer_refuse(service->gatherer, connection, stream, ERR_INVALID,
 		                "the period needs a length of at most 7 days, and its end must be a valid time");

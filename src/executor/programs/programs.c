@@ -95,6 +95,11 @@ bool program_size(struct programs *programs, const char *hash, uint64_t *ret_siz
 	return true;
 }
 
+void programs_look_at(struct programs *programs, const char *hash)
+{
+	program_size(programs, hash, &(uint64_t){0});
+}
+
 bool program_is_here(struct programs *programs, const char *hash, uint64_t size)
 {
 	uint64_t found;

@@ -70,6 +70,9 @@ void programs_want(struct programs *programs, const struct job_program *program)
 /* It stays. One that is not here is fetched, without haste. */
 void programs_keep(struct programs *programs, const struct job_program *program);
 
+/* Notices it if the file has been deleted from the disk, or has changed. */
+void programs_look_at(struct programs *programs, const char *hash);
+
 /* Carries out a transfer, as a file_store does. */
 void programs_transfer(struct programs *programs, struct transfer *take_transfer);
 uint64_t programs_input_room(struct programs *programs); /* for node_set_input_room */

@@ -184,6 +184,10 @@ void task_volumes_expect(struct task *task, const Clusterd__Wire__TaskOrder *ord
 void task_volumes_release(const struct task *task); /* its process has exited */
 /* Whether the task cannot start yet, because a volume is missing or in use. It then gets another turn later. */
 bool task_volumes_wait(struct task *task);
+/* host_paths.c. The first takes the stamps that the catalog expects. The second compares them with the disk before the task
+ * starts, and returns a path that differs, or NULL. */
+void task_host_paths_expect(struct task *task, const Clusterd__Wire__TaskOrder *order);
+const char *task_host_paths_check(struct task *task);
 /* Creates new volumes, and links all into `work` unless the task has a sandbox. ERR_IO. */
 int task_volumes_install(const struct task *task, const char *work,
                          struct error *error);
@@ -330,6 +334,8 @@ struct task {
 	pid_t stray;                      /* the process for which it last waited with TASK_WAIT_VOLUME_STRAY */
 	struct used_volume *volumes;      /* after a restart of the daemon, none until its order is repeated */
 	uint32_t volume_count;
+	struct slice host_paths;          /* as in its latest order */
+	const char *absent_path;          /* the host path for which it has last waited, or NULL */
 	bool volumes_elsewhere; /* it was found running with other directories than those in the volume-dir */
 	struct task_templates *templates; /* NULL: it has none, or no order has come since the daemon started */
 	struct task_files *files;         /* NULL: it has none from the store */

@@ -72,6 +72,7 @@ pid_t allocations_stray_writer(const struct allocations *allocations, const char
 /* A task can already be running on an earlier state if its machine was rolled back together with its memory. */
 void task_volumes_expect(struct task *task, const Clusterd__Wire__TaskOrder *order)
 {
+	task_host_paths_expect(task, order);
 	if (task->volumes == NULL && order->n_volumes > 0) {
 		task->volumes = arena_alloc(&task->arena, order->n_volumes * sizeof *task->volumes);
 		for (; task->volume_count < order->n_volumes; task->volume_count++) {
@@ -154,6 +155,7 @@ static void describe_wait(struct task *task, const char *path)
 		[TASK_WAIT_VOLUME_OUTDATED] = ALLOCATION_VOLUME_OUTDATED,
 		[TASK_WAIT_VOLUME_EXPORTED] = ALLOCATION_VOLUME_EXPORTED,
 		[TASK_WAIT_VOLUME_IN_DOUBT] = ALLOCATION_VOLUME_IN_DOUBT,
+		[TASK_WAIT_HOST_PATH] = ALLOCATION_HOST_PATH,
 	};
 	if (task->report.wait == TASK_WAIT_VOLUME_STRAY)
 		snprintf(task->text, sizeof task->text, ALLOCATION_VOLUME_STRAY "%.250s; stop the process %d", path,
@@ -172,6 +174,11 @@ static bool is_unavailable(struct task *task, const Clusterd__Wire__TaskOrder *o
 	task->report.wait = volume_is_held(pause) ? TASK_WAIT_VOLUME_EXPORTED : TASK_WAIT_NONE;
 	describe_wait(task, "that is a path of the host");
 	mem_free(pause);
+	const char *absent = task_host_paths_check(task);
+	if (absent != NULL) {
+		task->report.wait = TASK_WAIT_HOST_PATH;
+		describe_wait(task, absent);
+	}
 	for (uint32_t i = 0; i < order->n_volumes && task->report.wait == TASK_WAIT_NONE; i++) {
 		const char *path = task->volumes[i].path;
 		struct slice import = task_volume(order, i).import;
@@ -234,7 +241,7 @@ bool task_volumes_wait(struct task *task)
 {
 	struct allocations *allocations = task->allocations;
 	const Clusterd__Wire__TaskOrder *order = task->order;
-	if (order->n_volumes + order->isolation->n_mounts == 0 ||
+	if (order->n_volumes + order->isolation->n_mounts + order->isolation->n_writable == 0 ||
 	    (!has_writer(allocations, to_slice(order->job_name), order->task) && !is_unavailable(task, order) &&
 	     activate_imports(task, order)))
 		return false;

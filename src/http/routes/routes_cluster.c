@@ -380,7 +380,8 @@ const struct route cluster_routes[] = {
 	 .response = "Copies{kinds:[string],data:[{kind:string,name:string,whole:integer,wanted:integer,"
 	             "copies:[{node:string,id:integer?,state:string,entries_missing?:integer,files_missing?:integer,"
 	             "bytes_missing?:integer}]}],nodes:[{node:string,id:integer,state:string,may_lose:boolean,"
-	             "needed_for_quorum:boolean,has_unknown_writes:boolean,last_copy_of:[{kind:string,name:string}]}]}"},
+	             "needed_for_quorum:boolean,has_unknown_writes:boolean,last_copy_of:[{kind:string,name:string}]}],"
+	             "unavailable:[string]}"},
 	{"POST", "/v1/members/{name}/drain", "drainMember", "Move all tasks off a node, or cancel that", drain,
 	 .request = BODY(DRAIN_NODE),
 	 .parameters = PARAMETERS(MEMBER_NAME,

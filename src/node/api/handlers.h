@@ -45,6 +45,9 @@ void request_keep_lease_arrived(const struct request *request);
 bool request_resumes_store_too_late(const struct request *request);
 bool request_members_forwarded(const struct request *request);
 
+/* requests_copies.c */
+bool request_secret_keys_forwarded(const struct request *request);
+
 /* requests_builds.c */
 void request_declare_build(const struct request *request); /* a Register request of a task */
 int task_check_offer(struct node *node, uint64_t allocation, const Clusterd__Wire__Offer *offer, struct error *error);

@@ -40,6 +40,7 @@ static void add_gossiped(const struct node *node, const struct gossip_member *me
 	facts->presence = gossip_is_live(member) ? MEMBER_LIVE : MEMBER_DOWN;
 	facts->is_server = cluster_is_server(member);
 	facts->votes = cluster_has_vote(node, member->id);
+	facts->can_check = versions_of_member(member) >= FEATURE_HOST_PATHS;
 	facts->has_files = says(member, KEY_HAS_FILES);
 	facts->is_joining = says(member, KEY_JOINING);
 	gossip_value(member, KEY_FAULT_FILE, &facts->scarce_file);
@@ -95,7 +96,7 @@ static bool is_gone(const struct node *node, const struct copy_inventory *invent
 	       roster_is_removed(node, member->id) || machine_node_is_former(node->machine, member->id);
 }
 
-static void list_all_members(const struct node *node, struct copy_inventory *inventory)
+void copies_list_all_members(const struct node *node, struct copy_inventory *inventory)
 {
 	copies_list_members(node, inventory);
 	add_silent_members(node, inventory);
@@ -129,7 +130,7 @@ static int compare_members(const void *left, const void *right)
 void copies_take_inventory(const struct node *node, struct copy_inventory *inventory)
 {
 	assert(node->leader);
-	list_all_members(node, inventory);
+	copies_list_all_members(node, inventory);
 	for (size_t i = 0; i < inventory->member_count; i++)
 		measure_log(node, &inventory->members[i]);
 	qsort(inventory->members, inventory->member_count, sizeof *inventory->members, compare_members);
@@ -173,7 +174,7 @@ void copies_lead(struct node *node)
 	state->proposed_index = 0;
 	if (!has_any_replica(node))
 		return;
-	list_all_members(node, &inventory);
+	copies_list_all_members(node, &inventory);
 	for (size_t i = 0; i < inventory.member_count && !node->failed; i++) {
 		enum replica_record record = replicas_decide(&inventory, &inventory.members[i]);
 		if (record != inventory.members[i].record)

@@ -16,6 +16,8 @@ struct copies_state {
 
 /* Adds the members as gossip and the record know them. Any node may call it, and it does not read the catalog. */
 void copies_list_members(const struct node *node, struct copy_inventory *inventory);
+/* The same on a server, with the members that only the catalog remembers. Those that were removed or replaced are gone. */
+void copies_list_all_members(const struct node *node, struct copy_inventory *inventory);
 /* Adds the members with all their facts, and all data except the volumes. Only the leader may call it. */
 void copies_take_inventory(const struct node *node, struct copy_inventory *inventory);
 /* Proposes a new record of the member's replica; RECORD_NONE forgets the replica. Only the leader may call it. */

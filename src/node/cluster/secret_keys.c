@@ -52,22 +52,24 @@ static void print_member(struct json_writer *json, const char *name, const char 
 	json_end_object(json);
 }
 
+/* The catalog says who is a member. Gossip forgets a stopped member, and remembers a removed one. */
 void cluster_print_secret_keys(const struct node *node, struct buffer *out)
 {
-	const struct raft_configuration *configuration = raft_configuration(node->raft);
+	struct copy_inventory inventory = {0};
 	struct json_writer json = {.out = out};
-	struct gossip_member member;
+	(node->agent ? copies_list_members : copies_list_all_members)(node, &inventory);
 	json_begin_array(&json, NULL);
-	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
+	for (size_t i = 0; i < inventory.member_count; i++) {
+		const struct member_facts *member = &inventory.members[i];
+		struct gossip_member heard;
 		struct slice keys = SLICE("");
-		gossip_value(&member, KEY_SECRETS, &keys);
-		if (member.state != GOSSIP_LEFT)
-			print_member(&json, member.name, gossip_state_name(member.state), keys);
-	}
-	for (uint32_t i = 0; i < configuration->count; i++) {
-		uint64_t id = configuration->members[i].id;
-		if (!gossip_find(node->gossip, id, &member))
-			print_member(&json, cluster_member_name(node, id), "unknown", SLICE(""));
+		if (member->presence == MEMBER_GONE && !member->votes)
+			continue;
+		bool is_known = gossip_find(node->gossip, member->id, &heard);
+		if (is_known)
+			gossip_value(&heard, KEY_SECRETS, &keys);
+		print_member(&json, member->name, is_known ? gossip_state_name(heard.state) : "unknown", keys);
 	}
 	json_end_array(&json);
+	inventory_finish(&inventory);
 }

@@ -34,12 +34,12 @@ static bool only_system(const struct node_use *use)
 	return true;
 }
 
-/* Services with volumes cannot move, so they serve until the others have. */
-static bool others_have_moved(const struct node_use *use)
+/* Services with volumes or host paths cannot move, so they serve until the others have. */
+static bool others_have_moved(const struct node *node, const struct node_use *use)
 {
 	const struct allocation *allocation;
 	TAILQ_FOREACH (allocation, &use->allocations, of_node) {
-		if (job_kind(allocation->job) == JOB_SERVICE && allocation->definition->job->volume_count == 0)
+		if (job_kind(allocation->job) == JOB_SERVICE && !homes_is_bound(node, allocation))
 			return false;
 	}
 	return true;
@@ -63,8 +63,8 @@ static bool is_moved(const struct node *node, const struct allocation *allocatio
 	case JOB_SYSTEM:
 		return last;
 	case JOB_SERVICE:
-		if (allocation->definition->job->volume_count > 0)
-			return others_have_moved(allocation->use) && !waits_for_standby(allocation);
+		if (homes_is_bound(node, allocation))
+			return others_have_moved(node, allocation->use) && !waits_for_standby(allocation);
 		updates_wake(node->placing, job->id); /* which moves the tasks of other services */
 		return false;
 	default:

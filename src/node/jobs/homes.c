@@ -1,5 +1,6 @@
 /* Tells the scheduler where a task belongs, and the user why it waits for that place. A task with volumes needs their
- * node (coordinator/state/jobs/job_volumes.c). Any other task that stops first prefers the node on which it last ran,
+ * node (coordinator/state/jobs/job_volumes.c), and so does a task with a host path (host_paths.h there).
+ * Any other task that stops first prefers the node on which it last ran,
  * because it may have left data there. */
 #include "node/jobs/placing_internal.h"
 
@@ -7,6 +8,7 @@
 #include "catalog/tables/jobs/job_history.h"
 #include "coordinator/assignment.h"
 #include "coordinator/state/jobs/awaited_nodes.h"
+#include "coordinator/state/jobs/host_paths.h"
 
 #include <inttypes.h>
 
@@ -39,6 +41,18 @@ static bool awaits_node(const struct node *node, const struct job *job, const st
 	return home->bound == 0 && count > 0 && machine_awaits_volumes(node->machine, job, name);
 }
 
+/* Returns whether a host path ties the task to a node. It sets `ret_home` in that case, also if that node is away. */
+static bool find_path_home(const struct node *node, const struct definition *definition, uint32_t task,
+                           struct scheduler_home *ret_home)
+{
+	struct path_home path;
+	if (machine_path_home(node->machine, definition, task, &path) == 0 && path.node[0] == '\0')
+		return false;
+	const struct node_use *use = homes_live_node(node, path.node);
+	*ret_home = (struct scheduler_home){.node = use != NULL ? use->id : 0, .required = true};
+	return true;
+}
+
 struct scheduler_home homes_find(void *context, uint64_t id, uint32_t task)
 {
 	static const struct scheduler_home nowhere = {.required = true};
@@ -66,8 +80,17 @@ struct scheduler_home homes_find(void *context, uint64_t id, uint32_t task)
 		return (struct scheduler_home){.required = true, .later = use != NULL ? use->id : 0};
 	if (use != NULL)
 		return (struct scheduler_home){.node = use->id, .required = true};
+	if (find_path_home(node, definition, task, &home))
+		return home;
 	/* This is only a preference, so a failed read must not keep the task from running. */
 	return catalog_task_last_node(node->catalog, id, task, 0, &home.node) == 0 ? home : (struct scheduler_home){0};
+}
+
+static bool has_path_on_its_node(const struct node *node, const struct allocation *allocation)
+{
+	struct path_home home;
+	return machine_path_home(node->machine, job_placed_definition(allocation->job), allocation->task, &home) != 0 ||
+	       strcmp(home.node, allocation->use->name) == 0;
 }
 
 bool homes_hold(const struct node *node, const struct allocation *allocation)
@@ -75,7 +98,12 @@ bool homes_hold(const struct node *node, const struct allocation *allocation)
 	struct volume_home home;
 	return machine_volume_home(node->machine, job_placed_definition(allocation->job), allocation->task, &home) !=
 	               0 ||
-	       strcmp(home.node, allocation->use->name) == 0;
+	       strcmp(home.node, allocation->use->name) == 0 || has_path_on_its_node(node, allocation);
+}
+
+bool homes_is_bound(const struct node *node, const struct allocation *allocation)
+{
+	return allocation->definition->job->volume_count > 0 || has_path_on_its_node(node, allocation);
 }
 
 /* This does not depend on the leader's connections, which a new leader has yet to make. */
@@ -140,7 +168,11 @@ static bool explain_allocation(const struct node *node, const struct allocation 
 {
 	const struct job_settings *settings = job_placed_definition(one->job)->job;
 	uint32_t wait = one->phase == ALLOCATION_PLACED ? table_get(&state_of(node->placing)->waits, one->id, 0) : 0;
-	if (wait != 0)
+	if (wait == TASK_WAIT_HOST_PATH)
+		buffer_format(why,
+		              "a host path of task %u is not the one that was used before on %s; " HOST_PATH_REMEDY,
+		              one->task, one->use->name);
+	else if (wait != 0)
 		buffer_format(why, "the volume of task %u %s %s; %s", one->task, waits_on_node[wait].state,
 		              one->use->name, waits_on_node[wait].remedy);
 	else if (settings->volume_count > 0 && job_is_rolling_out(one->job) && allocation_is_outdated(one) &&
@@ -168,6 +200,27 @@ static bool explain_new_volume(const struct node *node, const struct job *job, u
 	return why->size != 0;
 }
 
+static bool explain_path(const struct node *node, const struct job *job, uint32_t task, struct buffer *why)
+{
+	struct path_home home;
+	if (machine_path_home(node->machine, job_placed_definition(job), task, &home) != 0 || home.node[0] == '\0')
+		return false;
+	const struct node_use *use = homes_live_node(node, home.node);
+	bool is_closed = use != NULL && (use->drain != DRAIN_NONE || !use->eligible);
+	if (use != NULL && !is_closed && scheduler_without_room(node->placing->scheduler, job->id) == 0)
+		return false;
+	buffer_format(
+		why,
+		"the host path %s of task %u is on %s, which %s; to start the task elsewhere without those files, "
+		"run `clusterctl host-path forget %s --node %s`",
+		home.path, task, home.node,
+		use == NULL ? "is away"
+		: is_closed ? "is drained or not eligible"
+			    : "has no room for the task or does not match its settings",
+		home.path, home.node);
+	return true;
+}
+
 static bool explain_task(const struct node *node, const struct job *job, uint32_t task, struct buffer *why)
 {
 	const struct definition *definition = job_placed_definition(job);
@@ -175,7 +228,7 @@ static bool explain_task(const struct node *node, const struct job *job, uint32_
 	if (machine_volume_home(node->machine, definition, task, &home) != 0)
 		return false;
 	if (home.bound == 0)
-		return explain_new_volume(node, job, task, &home, why);
+		return explain_new_volume(node, job, task, &home, why) || explain_path(node, job, task, why);
 	const struct node_use *use = homes_live_node(node, home.node);
 	const struct allocation *writer = machine_volume_writer(node->machine, definition->name, task, home.node);
 	if (home.moving != 0)
@@ -207,7 +260,7 @@ static bool explain_task(const struct node *node, const struct job *job, uint32_
 
 bool homes_explain(const struct node *node, const struct job *job, struct buffer *why)
 {
-	bool waits = job_placed_definition(job)->job->volume_count > 0 && job->state != JOB_STOPPING;
+	bool waits = job_may_have_data(job_placed_definition(job)->job) && job->state != JOB_STOPPING;
 	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
 		if (explain_allocation(node, one, why))
 			return true;
@@ -232,9 +285,12 @@ static struct scheduler_home find_planned(void *context, uint64_t id, uint32_t t
 {
 	const struct plan *plan = context;
 	struct volume_home home;
+	struct scheduler_home path = {0};
 	(void)id;
-	if (machine_volume_home(plan->node->machine, plan->definition, task, &home) != 0 || home.bound == 0)
-		return (struct scheduler_home){0};
+	if (machine_volume_home(plan->node->machine, plan->definition, task, &home) != 0 || home.bound == 0) {
+		find_path_home(plan->node, plan->definition, task, &path);
+		return path;
+	}
 	const struct node_use *use = home.split ? NULL : homes_live_node(plan->node, home.node);
 	return (struct scheduler_home){.node = use != NULL ? use->id : 0, .required = true};
 }

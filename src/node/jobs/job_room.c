@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "catalog/tables/jobs/job_history.h"
 #include "coordinator/state/jobs/good_versions.h"
+#include "coordinator/state/jobs/host_paths.h"
 #include "node/jobs/placing_internal.h"
 
 #include <assert.h>
@@ -244,11 +245,15 @@ static void claim_next_attempt(const struct derivation *derivation, struct sched
 	bool has_home = next->job->volume_count > 0 && machine_volume_home(machine, next, claim.task, &home) == 0 &&
 	                home.bound != 0;
 	bool moves = has_home && home.moving != 0;
+	struct path_home path;
+	bool has_path = !has_home && machine_path_home(machine, next, claim.task, &path) == 0 && path.node[0] != '\0';
 	claim.settings = next->job;
-	claim.may_move = !has_home && job_kind(derivation->job) != JOB_SYSTEM;
+	claim.may_move = !has_home && !has_path && job_kind(derivation->job) != JOB_SYSTEM;
 	claim.awaits_event |= moves;
 	if (has_home)
 		claim.node = node_named(machine, moves ? home.moving_to : home.node);
+	else if (has_path)
+		claim.node = node_named(machine, path.node);
 	add(derivation, claim);
 	if (moves)
 		add(derivation, (struct scheduler_claim){.task = claim.task,

@@ -74,7 +74,10 @@ struct json_writer;
 struct node_use;
 /* host_paths.c: these write the member "host_paths". */
 void host_paths_write_of_job(const struct definition *definition, struct json_writer *json);
-void host_paths_write_of_node(const struct node *node, const struct node_use *use, struct json_writer *json);
+int host_paths_write_of_node(const struct node *node, const struct node_use *use, struct json_writer *json);
+int host_paths_add_to_inventory(struct node *node,
+                                struct copy_inventory *inventory); /* and the repository of backups */
+bool host_paths_is_in_use(const struct node *node, const char *name, struct slice path); /* by a running task there */
 
 /* For ListHoldings. drains.c says whether a job can run only on the member. volume_stamps.c writes an object for each
  * directory of the member that the catalog does not name, and returns whether the member's list is current. */

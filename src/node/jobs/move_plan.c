@@ -10,6 +10,7 @@
 #include "base/json_reader.h"
 #include "base/memory.h"
 #include "catalog/tables/jobs/job_volumes.h"
+#include "coordinator/state/jobs/host_paths.h"
 
 struct planned {
 	struct catalog_volume volume;
@@ -97,6 +98,7 @@ static void look_at_tasks(struct plan *plan, const struct definition *definition
 	bool is_service = settings->type == JOB_SERVICE, fits = true, concerned = false;
 	uint32_t moving = 0, there = 0;
 	struct error refusal = {0};
+	struct path_home path = {0};
 	for (uint32_t task = 0; target != NULL && settings->volume_count > 0 && task < tasks && plan->code == 0;
 	     task++) {
 		struct volume_home home;
@@ -106,6 +108,8 @@ static void look_at_tasks(struct plan *plan, const struct definition *definition
 			there++;
 		} else if (concerns(plan, definition, task)) {
 			moving++;
+			if (path.node[0] == '\0' || strcmp(path.node, target->name) == 0)
+				machine_path_home(plan->node->machine, definition, task, &path);
 			fits = fits && scheduler_can_take(plan->node->placing->scheduler, target->id, job, settings,
 			                                  task, active && is_service ? moving : 1);
 		}
@@ -116,6 +120,12 @@ static void look_at_tasks(struct plan *plan, const struct definition *definition
 	plan->memory += active && is_service ? moving * settings->memory : 0;
 	if (target->drain != DRAIN_NONE || !target->eligible)
 		error_set(&refusal, ERR_CONFLICT, "%s is drained or not eligible", target->name);
+	else if (path.node[0] != '\0' && strcmp(path.node, target->name) != 0)
+		error_set(&refusal, ERR_CONFLICT,
+		          "job %.*s also writes to the host path %s on %s, which does not move; drain that node, copy "
+		          "the "
+		          "files, and run `clusterctl host-path forget` first",
+		          SLICE_ARGS(definition->name), path.path, path.node);
 	else if ((plan->cpu > 0 && target->cpu_taken + plan->cpu > target->cpu) ||
 	         (plan->memory > 0 && target->memory_taken + plan->memory > target->memory))
 		error_set(&refusal, ERR_CONFLICT,

@@ -416,7 +416,7 @@ static void job_effect(struct node *node, uint64_t id)
 		known->priority = job->priority;
 		job_review_hold(node, job);
 	}
-	if (job_placed_definition(job)->job->volume_count > 0)
+	if (job_may_have_data(job_placed_definition(job)->job))
 		scheduler_job_wake(placing->scheduler, id);
 	if (job_kind(job) != JOB_BATCH)
 		updates_wake(placing, id);
@@ -571,6 +571,8 @@ void placing_effect(struct node *node, const struct effect *effect)
 		volume_stamps_wake(placing, effect->node == 0);
 		if (effect->node != 0)
 			tenant_of(placing, effect->node)->copies.reviewed = false;
+		else
+			host_paths_changed(placing);
 		break;
 	case EFFECT_NODE_CHANGED:
 		volume_stamps_wake(placing, false); /* a new node may have sent its list already */

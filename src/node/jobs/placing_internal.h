@@ -231,6 +231,13 @@ void volume_copies_retire(struct node *node, uint64_t member, struct slice lines
 struct catalog_volume;
 void volume_copies_supersede(struct node *node, uint64_t member, const struct catalog_volume *volume);
 
+/* host_paths.c */
+struct slice host_paths_pack(const struct allocation *allocation, const struct machine *machine, struct arena *arena);
+void host_paths_take_report(struct node *node, const struct allocation *allocation, struct slice stamps);
+void host_paths_changed(struct placing *placing); /* A path was adopted or forgotten. */
+/* Returns whether the allocation has volumes or a host path, so that it cannot move to another node. */
+bool homes_is_bound(const struct node *node, const struct allocation *allocation);
+
 /* volume_stamps.c */
 void volume_stamps_wake(struct placing *placing, bool assigned); /* `assigned`: a volume has got another copy */
 void volume_stamps_take(struct listed_copies *copies, struct slice list);

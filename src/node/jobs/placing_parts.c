@@ -19,6 +19,7 @@ static const struct part {
 	[PART_VOLUME_STAMPS] = {volume_stamps_create, NULL, volume_stamps_turn, volume_stamps_deadline, false},
 	[PART_VOLUME_CLAIMS] = {volume_claims_create, volume_claims_clear, volume_claims_turn, volume_claims_deadline,
                                 false},
+	[PART_HOST_PATHS] = {host_paths_create, host_paths_clear, host_paths_turn, host_paths_deadline, false},
 	[PART_PERIODIC] = {periodic_create, periodic_clear, periodic_turn, periodic_deadline, true},
 	[PART_GROUPS] = {groups_create, groups_clear, groups_turn, groups_deadline, true},
 	[PART_DRAINS] = {drains_create, NULL, drains_turn, drains_deadline, true},

@@ -14,6 +14,7 @@ enum placing_part {
 	PART_TEMPLATES,
 	PART_VOLUME_STAMPS,
 	PART_VOLUME_CLAIMS,
+	PART_HOST_PATHS,
 	PART_PERIODIC,
 	PART_GROUPS,
 	PART_DRAINS,
@@ -70,6 +71,11 @@ void *volume_claims_create(void);
 void volume_claims_clear(struct placing *placing);
 void volume_claims_turn(struct node *node);
 msec volume_claims_deadline(const struct node *node);
+
+void *host_paths_create(void);
+void host_paths_clear(struct placing *placing);
+void host_paths_turn(struct node *node);
+msec host_paths_deadline(const struct node *node);
 
 void *periodic_create(void);
 void periodic_clear(struct placing *placing);

@@ -205,6 +205,8 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 	}
 	if (report->state == TASK_STARTING)
 		homes_note_start(placing, report->id, report->wait);
+	else
+		host_paths_take_report(node, allocation, to_slice(report->host_paths));
 	switch (report->state) {
 	case TASK_RUNNING:
 		if (report->outdated)

@@ -27,7 +27,7 @@ void rooms_mark(struct placing *placing, uint64_t job)
 void rooms_mark_volumes(struct node *node)
 {
 	for (const struct job *job = machine_jobs_named(node->machine); job != NULL; job = job->by_name.next) {
-		if (job_next_definition(node, job)->job->volume_count > 0)
+		if (job_may_have_data(job_next_definition(node, job)->job))
 			rooms_mark(node->placing, job->id);
 	}
 }

@@ -294,6 +294,7 @@ Clusterd__Wire__TaskOrder *task_order_pack(const struct allocation *allocation, 
 	if (allocation->resources != NULL)
 		order->resources = to_bytes(text_slice(allocation->resources));
 	pack_volumes(allocation, machine, order, arena);
+	order->host_paths = to_bytes(host_paths_pack(allocation, machine, arena));
 	pack_isolation(&settings->isolation, order, arena);
 	order->approved = settings->isolation.sandbox == SANDBOX_OFF && is_approved(machine, definition);
 	if (settings->group)

@@ -75,6 +75,8 @@ void node_task_report(struct node *node, const Clusterd__Wire__TaskReport *repor
 	Clusterd__Wire__TaskReport *kept = arena_alloc(&tasks->arena, sizeof *kept);
 	*kept = *report;
 	kept->text.data = (uint8_t *)arena_string(&tasks->arena, to_slice(report->text));
+	if (report->host_paths.len != 0)
+		kept->host_paths.data = (uint8_t *)arena_string(&tasks->arena, to_slice(report->host_paths));
 	kept->output_size = report->output != TASK_OUTCOME_NONE ? output.size : 0;
 	buffer_append(&tasks->outputs, output.data, kept->output_size);
 	mem_grow(tasks->reports, tasks->capacity, tasks->count + 1);

@@ -70,11 +70,11 @@ static bool is_proven(const struct node *node, const struct review *review, cons
 	       (least == 0 || review->time - since >= least);
 }
 
-static bool is_draining(const struct allocation *allocation)
+static bool is_draining(const struct review *review, const struct allocation *allocation)
 {
 	const struct job *job = allocation->job;
 	return allocation->use->drain == DRAIN_UNDER_WAY && job_kind(job) == JOB_SERVICE &&
-	       allocation->definition->job->volume_count == 0;
+	       !homes_is_bound(review->node, allocation);
 }
 
 /* A task has at most two allocations, so a canary and the old allocation beside it wait for the promotion or revert. */
@@ -95,7 +95,7 @@ static bool is_earlier_canary(const struct review *review, const struct allocati
 /* A drain stops all tasks of a group at once. Otherwise the end of the first one stops the others. */
 static void stop(const struct review *review, const struct allocation *allocation, const char *reason)
 {
-	bool stops_group = review->job->definition->job->group && is_draining(allocation);
+	bool stops_group = review->job->definition->job->group && is_draining(review, allocation);
 	struct ids ids = {0};
 	assert(!allocation->stopping);
 	for (const struct allocation *one = review->job->allocations; stops_group && one != NULL; one = allocation_next(one)) {
@@ -111,7 +111,7 @@ static void stop(const struct review *review, const struct allocation *allocatio
 static void stop_old(const struct review *review, const struct allocation *old)
 {
 	if (!review->is_failing)
-		stop(review, old, is_draining(old) ? STOPPED_BY_DRAIN : is_stale(review, old) ? STOPPED_BY_TEMPLATE : "");
+		stop(review, old, is_draining(review, old) ? STOPPED_BY_DRAIN : is_stale(review, old) ? STOPPED_BY_TEMPLATE : "");
 }
 
 static bool is_needed(const struct review *review, const struct allocation *old, const struct allocation *new)
@@ -119,9 +119,9 @@ static bool is_needed(const struct review *review, const struct allocation *old,
 	const struct job *job = review->job;
 	if (new->use->drain != DRAIN_NONE || is_stale(review, new))
 		return false;
-	if (is_stale(review, old) && !is_draining(old))
+	if (is_stale(review, old) && !is_draining(review, old))
 		return true;
-	if (is_draining(old) && new->definition == job_placed_definition(job))
+	if (is_draining(review, old) && new->definition == job_placed_definition(job))
 		return true;
 	return allocation_is_outdated(old) && !allocation_is_outdated(new) && job->rollout.state != ROLLOUT_FAILED;
 }
@@ -155,9 +155,9 @@ static void review_pair(struct review *review, const struct allocation *old, con
 			stop(review, new, "this replacement is no longer needed");
 		else if (is_proven(review->node, review, old))
 			stop_old(review, new);
-	} else if (proven && is_canary && (!is_draining(old) || canary_keeps_old_task(review->node, new))) {
+	} else if (proven && is_canary && (!is_draining(review, old) || canary_keeps_old_task(review->node, new))) {
 		review->busy--;
-		if (is_draining(old) && placing_stays(review->placing, old))
+		if (is_draining(review, old) && placing_stays(review->placing, old))
 			note_candidate(review, old, task_health(review->node, old) == HEALTH_GOOD);
 	} else if (proven) {
 		stop_old(review, old);
@@ -183,10 +183,10 @@ static void review_single(struct review *review, const struct allocation *alloca
 	review->leaving += outdated && allocation->stopping;
 	review->progress.stranded += outdated && job_kind(review->job) == JOB_SYSTEM &&
 	                    (!use->eligible || use->drain != DRAIN_NONE);
-	review->in_flux = review->in_flux || is_draining(allocation);
+	review->in_flux = review->in_flux || is_draining(review, allocation);
 	if (!placing_stays(review->placing, allocation) || !use->alive)
 		review->busy++;
-	else if ((outdated && review->rolling) || is_draining(allocation) || is_stale(review, allocation) ||
+	else if ((outdated && review->rolling) || is_draining(review, allocation) || is_stale(review, allocation) ||
 	         group_awaits_room(review->job))
 		note_candidate(review, allocation, healthy);
 	else if (review->any_stale)
@@ -222,7 +222,7 @@ static bool has_image(const struct review *review, const struct allocation *old)
 	progress.failure = state == IMAGE_FAILED ? slice_of(error.text) : SLICE("");
 	if (state != IMAGE_READY)
 		verdicts_advance(review->node, review->job, &progress, NULL);
-	return state == IMAGE_READY || (state == IMAGE_FAILED && is_draining(old) && !allocation_is_outdated(old));
+	return state == IMAGE_READY || (state == IMAGE_FAILED && is_draining(review, old) && !allocation_is_outdated(old));
 }
 
 /* Whether the job can rely on this allocation while `old` is down. A new one may yet fail. */
@@ -236,12 +236,12 @@ static bool covers_for(const struct review *review, const struct allocation *one
 static enum replacement_step replace(const struct review *review, const struct allocation *old)
 {
 	const struct job *job = review->job;
-	bool keeps_version = is_stale(review, old) && !is_draining(old);
+	bool keeps_version = is_stale(review, old) && !is_draining(review, old);
 	bool has_canary = allocation_partner(old) != NULL;
 	struct replacement_facts facts = {
 		.old = old,
 		.version = keeps_version || has_canary ? old->definition : job_placed_definition(job),
-		.is_draining = is_draining(old),
+		.is_draining = is_draining(review, old),
 		.is_canary = review->rolling && !has_canary && review->progress.canaries > 0 && allocation_is_outdated(old),
 		.is_last_healthy = task_health(review->node, old) >= HEALTH_UNCONFIRMED,
 		.is_last_old = true,
@@ -414,7 +414,7 @@ static void update_job(struct node *node, struct known_job *known, const struct 
 	};
 	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
 		review.any_stale = review.any_stale || is_stale(&review, one);
-		review.progress.is_moving |= one->stopping || is_draining(one) || review.any_stale;
+		review.progress.is_moving |= one->stopping || is_draining(&review, one) || review.any_stale;
 		review.any_new = review.any_new || one->id >= rollout->first_allocation;
 		review.is_failing = review.is_failing || (undecided && one->id >= rollout->first_allocation &&
 		                                          placing_is_ending(node->placing, one->id));

@@ -281,7 +281,9 @@ static void add_to_inventory(void *context, const struct catalog_volume *volume,
 	bool is_on_disk = !has_current_list(counting->node, use) ||
 	                  volume_judge(stamp->versions[0], copy_on(counting->node, use, label)) != VOLUME_MISSING;
 	catalog_volume_read(counting->node->catalog, volume, &row);
-	inventory_add_volume(counting->inventory, label, name, is_on_disk, row.moving_to);
+	char expected[VOLUME_STAMP_SIZE];
+	inventory_add_volume(counting->inventory, label, name, is_on_disk, row.moving_to)->stamp = arena_string(
+		&counting->inventory->arena, slice_of(volume_stamp_print(stamp, expected)));
 }
 
 int volume_stamps_add_to_inventory(struct node *node, struct copy_inventory *inventory)

@@ -275,10 +275,26 @@ static inline bool job_stops_first(const struct job_settings *settings)
 	       (settings->update.stop_first == JOB_STOP_FIRST_UNSET && settings->isolation.writable_count > 0);
 }
 
+/* Whether the tasks stay on the nodes where they have written to host paths. node/jobs/host_paths.c has the exceptions. */
+static inline bool job_stays_with_paths(const struct job_settings *settings)
+{
+	const struct container_settings *container = &settings->isolation.container;
+	bool writes = settings->isolation.writable_count > 0;
+	for (uint32_t i = 0; i < container->mount_count; i++)
+		writes = writes || (container->mounts[i].from == MOUNT_FROM_HOST && !container->mounts[i].read_only);
+	return writes && settings->type == JOB_SERVICE && !settings->group && settings->placement != JOB_RANDOM;
+}
+
+/* Whether a task may have data that ties it to one node. */
+static inline bool job_may_have_data(const struct job_settings *settings)
+{
+	return settings->volume_count > 0 || job_stays_with_paths(settings);
+}
+
 /* Whether a task returns to the node on which it ran before. */
 static inline bool job_has_homes(const struct job_settings *settings)
 {
-	if (settings->volume_count > 0)
+	if (job_may_have_data(settings))
 		return true;
 	return settings->type == JOB_SERVICE && !settings->group && settings->placement != JOB_RANDOM &&
 	       (settings->fence || job_stops_first(settings));

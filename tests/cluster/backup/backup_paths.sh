@@ -1,5 +1,5 @@
 #!/bin/bash
-# A host path is saved only by its method, and is named until it has one.
+# A host path is saved by its method, or else live, but only while it is the directory that its task has used.
 # Usage: backup_paths.sh CLUSTERD CLUSTERCTL
 CLUSTERD=$1 CLUSTERCTL=$2
 # shellcheck source=tests/cluster/backup/backup_lib.sh
@@ -35,10 +35,19 @@ job_file db "job db { $service backoff = 1ms update = {min_healthy: 0s}
 run_job a db >/dev/null
 until_true "the task runs" test -e stopped/kept
 output=$(backup run) || fail "the run has failed: $output"
-has "five paths are saved" "$output" "with 5 volumes"
-same "two are named as left out" "$(grep -o 'the path .* is left out' <<<"$output")" "the path $work/unnamed on a is left out
-the path $work/written on a is left out"
+has "seven paths are saved" "$output" "with 7 volumes"
+same "two of them without a method" "$(grep -o 'the path .* was copied live' <<<"$output")" "the path $work/unnamed on a was copied live
+the path $work/written on a was copied live"
 until_true "the task is back" test -e stopped/dirty
+
+mv written unmounted && mkdir -m 777 written
+fails "another directory in a path's place fails the backup" "written on a: it is not what its tasks have used" backup run
+until_true "and the task waits for it" eval 'of a job status db 2>&1 | grep -q "a host path of task 0 is not the one"'
+has "copies does not count it" "$(of a copies | grep -F "$work/written " | xargs)" "0 1 a (missing)"
+of a host-path adopt "$work/written" --node a || fail "cannot adopt the directory"
+until_true "the task starts when that directory is adopted" test -e stopped/dirty
+succeeds "and backups are complete again" "with 7 volumes" backup run
+until_true "the task is back again" test -e stopped/dirty
 
 restore() { # PATH
 	local node=a path=$1
@@ -71,7 +80,7 @@ fails "which does not read the path for it" "sandbox-strict; save it with a comm
 
 # --- recover
 of a node stop 2>/dev/null || fail "cannot stop the node"
-rm -r a,b single disk/dump stopped
+rm -r a,b single disk/dump stopped unnamed written
 recover() { of r recover --repository "$work/repository" --password-file password.txt "$@" 2>&1; }
 recover --host-paths >recover.log &
 recovery=$!

@@ -58,7 +58,7 @@ of c extension load store >/dev/null || fail "cannot load the store"
 succeeds "its store is saved" "saved the backup" backup run
 stop_member c
 until_true "the node is away" is a 2 "SELECT count(*) AS n FROM node WHERE state = 'alive'"
-fails "a backup without the store is incomplete" "cannot save the store: its node c is not alive" backup run
+fails "a backup without the store is incomplete" "cannot save the store, whose replicas are c (down)" backup run
 of a backup forget-store
 
 # The task stays away for three seconds. A notice would also report a problem that has already ended.

@@ -56,11 +56,12 @@ fill_store() { # KEYS, of 500 kB each
 	done
 }
 
-# A new kind of data needs a place in fill_cluster and read_everything.
+# A new kind of data needs a place in fill_cluster and read_everything. Host paths and the repository keep a server from being
+# replaced, so only procedures.sh has those.
 has_every_kind() {
 	of a copies -o json | python3 -c 'import json, sys
 copies = json.load(sys.stdin)
-print(*set(copies["kinds"]) - {data["kind"] for data in copies["data"]})' >lacking || fail "there is no inventory"
+print(*set(copies["kinds"]) - {"host_path", "repository"} - {data["kind"] for data in copies["data"]})' >lacking || fail "there is no inventory"
 	same "the kinds of data that the cluster lacks" "$(cat lacking)" ""
 }
 
@@ -173,9 +174,7 @@ damage_each() {
 # maintenance.md, "Replace a machine"
 replace() { # OLD NEW
 	join "$2" "$1"
-	[[ $(of "$2" node holdings "$1") != *volumes*notes/data*copies* ]] || must of "$2" volume move notes data --node "$2"
-	must of "$2" node drain "$1" --steps
-	must of "$2" member leave "$1"
+	must of "$2" node retire "$1"
 	wait "${pid_of[$1]}"
 	unset "pid_of[$1]"
 	rm -rf "$1" "$1-volumes"

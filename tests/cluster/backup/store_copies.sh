@@ -29,14 +29,16 @@ until_true "both replicas are whole" store_is "2 2 b, c"
 agent f --extension store
 must of f extension unload store
 until_true "an unloaded replica may have writes of its own" eval 'of a copies | grep -q "^f .* no  *may have writes"'
-succeeds "which its leave cannot hand over" "f cannot hand over its writes" of f member leave
+fails "which its leave cannot hand over" "only copy of: its last writes to the store" of f member leave
+succeeds "a forced leave names them" "leaves with: its last writes to the store" of f member leave --force
 
 stop_member c
 must of b store put sensors roof dry
 agent c "${rarely[@]}"
 until_true "a replica that has been away is behind" store_is "1 2 b, c (behind)"
+same "copies has sent it the missing write" "$(of c store get sensors roof)" dry
 has "so the other may not be lost" "$(of a copies | grep '^b ' | xargs)" "b alive no has the last copy of: store"
-stop_member b
+kill_member b
 must of c store put sensors gate shut
 agent b "${rarely[@]}"
 until_true "each lacks a write of the other" store_is "0 2 b (behind), c (behind)"
@@ -73,17 +75,19 @@ must has_problem "replica_lost b"
 ok "and the problem is listed by then"
 until_true "the former member has failed" has_failed b
 succeeds "removing the former member names its data" "b has the last copy of the store" of a member remove b
-fails "a backup without the store is incomplete" "its node b was replaced" backup run
+fails "a backup without the store is incomplete" "b (gone)" backup run
 must of b extension load store
 must of b status --wait
 until_true "an empty successor is not whole" eval 'of a copies | grep -q "^store  *0  *1 .*b (copying)"'
-must of a kv delete cluster_backup/store_id
-fails "nor does it complete a backup, even if only the name is recorded" "its node b was replaced" backup run
 mkdir flaky
 printf '#!/bin/sh\ncase "$*" in *--include=*store.db) exit 1 ;; esac\nexec %s "$@"\n' "$(command -v restic)" >flaky/restic
 chmod +x flaky/restic
 PATH=$work/flaky:$PATH fails "a restore does not go on without the earlier store" "give the store up with --without-store" \
 	of drill backup restore --repository "$work/repository" --password-file password.txt
+fails "nor does it complete a backup" "b (copying)" backup run
+echo good >saved.db
+fails "or replace a saved file" "does not have its first copy" of b store backup saved.db
+same "which stays as it is" "$(cat saved.db)" good
 succeeds "a restore takes the store from an earlier backup" "the store is taken from the backup" \
 	of drill backup restore --repository "$work/repository" --password-file password.txt
 must grep -qa open drill/extensions/store/store.db
@@ -98,16 +102,24 @@ until_true "and ends the problem" no_problem replica_lost
 must backup run
 must saves_key
 
+rm b/extensions/store/store.db*
+must store_is "1 1 b"
+must grep -qa open b/extensions/store/store.db
+ok "a running replica writes its deleted file again"
+
 must of b extension unload store
-until_true "an unloaded replica is not counted" store_is "0 1 b (unloaded)"
-must of a store forget b
 must store_is "0 1 b (unloaded)"
-ok "but it is listed for as long as it is on the disk"
-succeeds "a leave names what it cannot hand over" "b has the last copy of the store" of b member leave
-until_true "a member that has left is no replica" store_is ""
-fails "but backups still miss it" "its node b is not alive" backup run
+fails "a backup without an unloaded store is incomplete" "b (unloaded)" backup run
+rm b/extensions/store/store.db*
+must of b extension load store
+until_true "the only replica without its file is a problem" has_problem "replica_lost b"
+must store_is "0 1 b (missing)"
+fails "and completes no backup" "b (missing)" backup run
+fails "nor does it leave" "only copy of: the store" of b member leave
 must backup forget-store
+until_true "until it is forgotten" store_is "1 1 b"
 must backup run
+must of b member leave
 
 agent d --extension store
 until_true "a replica with nothing to copy is whole" store_is "1 1 d"
@@ -119,5 +131,7 @@ wipe d
 agent d
 must has_problem "replica_lost d"
 must of d member leave
-until_true "the leave of a successor ends the problem" no_problem replica_lost
+until_true "the successor has left" is a 0 "SELECT count(*) AS n FROM node WHERE name = 'd' AND state = 'alive'"
+must store_is "0 1 d (gone)"
+ok "its leave does not give up its predecessor's replica"
 finish

@@ -22,15 +22,16 @@ until_true "a task has a volume" running_are a "$(run_job a db)" 1
 warning="only on b, so their tasks cannot run elsewhere: db/data.0"
 
 said=$(first b member leave)
-has "a node with a volume does not leave by chance" "$said" $'member leave NAME\nexit 1'
-has "the volume is named" "$said" "$warning"
+has "a node with a volume does not leave by chance" "$said" $'gives the data up\nexit 1'
+has "the volume is named" "$said" "b: has the only copy of: volume db/data.0"
+has "nor does force apply to a node by chance" "$(first b member leave --force)" $'member leave NAME\nexit 1'
 has "an unknown name is refused" "$(first b member leave e)" "there is no member e"
 same "a name selects the node, also outside the client's addresses" "$(first b member leave c)" $'c has left the cluster\nexit 0'
 has "a node without volumes leaves with a warning" "$(first d member leave)" "no node was named, so this applies to d"
 until_true "only these two have left" alive_are ab
 
 has "a drain names the volume" "$(of a node drain b 2>&1)" "$warning"
-same "a named node leaves despite it" "$(of a member leave b 2>&1)" "clusterctl: warning: these volumes exist $warning"$'\nb has left the cluster'
+same "a forced leave names it" "$(of a member leave b --force 2>&1)" $'b: leaves with: volume db/data.0\nb has left the cluster'
 until_true "it is gone" alive_are a
 has "removing it names the volume too" "$(of a member remove b 2>&1)" "$warning"
 

@@ -161,7 +161,7 @@ for level in quorum local_quorum each_quorum all; do
 	refused 1 "level $level needs" of a store put s k v --level "$level"
 done
 refused 1 "the node stays" of a member leave
-refused 1 "unload store --node a" of a member leave
+refused 1 "clusterctl node retire a" of a member leave
 must of a extension unload store
 echo garbage >>"$work/a/extensions/store/replicas"
 reload a

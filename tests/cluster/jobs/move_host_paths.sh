@@ -21,16 +21,20 @@ start b --role agent --join "$(address_of a)"
 start strict --role agent --sandbox-strict --join "$(address_of a)"
 until_true "the nodes are known" capacity_is_known a 3
 
+has "a task does not move away from its host path" "$(move b)" "also writes to the host path $work/uploads on a"
+same "a refusal stops no task" "$(value_of a "SELECT group_concat(state) AS s FROM allocation")" running
+has "which cannot be forgotten while the task runs" "$(of a host-path forget "$work/uploads" --node a 2>&1)" "a running task uses"
+has "a drain names the writable path" "$(of a node drain a 2>&1)" "stay behind: $work/uploads"
+has "the drained node holds it" "$(of a node holdings a -o json)" "\"host_paths\":[\"$work/uploads\"]"
+has "another does not" "$(of a node holdings b)" "host_paths    none"
+of a host-path forget "$work/uploads" --node a || fail "cannot forget the path"
+
 refuses() { [[ $(move "$1") == *"could not start on $1: $2"* ]]; }
 until_true "the target must allow the paths" refuses strict "this node does not allow"
 mv "$work/fonts" "$work/away"
 until_true "and have them" refuses b "cannot open the read_only path $work/fonts"
 mv "$work/away" "$work/fonts"
-same "a refusal stops no task" "$(value_of a "SELECT group_concat(state) AS s FROM allocation")" running
 
-has "a drain names the writable path" "$(of a node drain a 2>&1)" "stay behind: $work/uploads"
-has "the drained node holds it" "$(of a node holdings a -o json)" "\"host_paths\":[\"$work/uploads\"]"
-has "another does not" "$(of a node holdings b)" "host_paths    none"
 said=$(move b) || fail "the move fails: $said"
 has "the move names it" "$said" "$work/uploads, whose files stay on a"
 finish

@@ -249,6 +249,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO released_version VALUES ('j', 1)",
 		"INSERT INTO reverted_version VALUES ('j', 1)",
 		"INSERT INTO unhandled_signal VALUES ('p', 1, 1)",
+		"INSERT INTO host_path VALUES ('j', 0, '/p', 'n', 's')",
 		"INSERT INTO unpublished_event (seq, finished_ms, instance, time_ms, kind) VALUES (1, 1, 1, 1, 'start')",
 		"INSERT INTO remembered_key VALUES (1, 'k', 'W', 'completed', 1, 1)",
 		"INSERT INTO early_expiry VALUES ('p', 1)",
@@ -371,7 +372,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 	const char *tables = "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'guard_*'"
 	                     " AND name NOT IN ('call_queue', 'call_lane', 'call_entry', 'call_indexing',"
 	                     " 'call_share', 'task_request')"; /* each server's own */
-	assert_int_equal(outside_number(fixture, tables), 87);
+	assert_int_equal(outside_number(fixture, tables), 88);
 }
 
 static void hash_does_not_depend_on_how_rows_came_there(void **state)

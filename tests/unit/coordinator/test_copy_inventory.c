@@ -6,8 +6,10 @@
 
 #include <cmocka.h>
 
-#include "coordinator/copies/inventory.h"
+#include "coordinator/copies/checks.h"
 #include "coordinator/problems/rules.h"
+
+#define HAS_FILES "\"files\":{\"known\":true,\"any\":true}"
 
 enum { A = 1, B, C, NEW_A };
 
@@ -23,7 +25,7 @@ static struct member_facts *member(uint64_t id)
 static struct member_facts *add(uint64_t id, const char *name)
 {
 	struct member_facts *added = inventory_add_member(&inventory, id, slice_of(name));
-	added->is_server = added->votes = added->has_log = added->has_files = true;
+	added->can_check = added->is_server = added->votes = added->has_log = added->has_files = true;
 	return added;
 }
 
@@ -64,9 +66,8 @@ static void rebuild_a(enum replica_report store)
 }
 
 /* "WHOLE/WANTED" for the catalog, the files and the store, and then the ids of the members that may not be lost. */
-static const char *summary(void)
+static const char *describe(void)
 {
-	count();
 	buffer_clear(&text);
 	for (const struct data_set *data = inventory.first; data != NULL; data = data->next)
 		buffer_format(&text, "%zu/%zu ", data_whole_copies(data), data_wanted_copies(data));
@@ -76,6 +77,12 @@ static const char *summary(void)
 			buffer_format(&text, " %d", (int)inventory.members[i].id);
 	}
 	return buffer_string(&text);
+}
+
+static const char *summary(void)
+{
+	count();
+	return describe();
 }
 
 static const char *found(void)
@@ -175,7 +182,68 @@ static void an_incomplete_or_unloaded_replica_does_not_replace_a_whole_one(void 
 	member(A)->store = REPLICA_UNLOADED;
 	assert_string_equal(summary(), "3/3 3/3 0/3 keep 1 2 3");
 	assert_false(replicas_awaits_copy(&inventory, member(B)));
+	assert_int_equal(replicas_decide(&inventory, member(B)), RECORD_FILLED);
+}
+
+static void an_emptied_replica_is_lost_until_it_is_forgotten(void **state)
+{
+	(void)state;
+	member(A)->store = REPLICA_NEW;
+	assert_string_equal(found(), ""); /* It copies the others. */
+	for (uint64_t id = B; id <= C; id++) {
+		member(id)->store = REPLICA_NONE;
+		member(id)->record = RECORD_NONE;
+	}
+	assert_string_equal(found(), "replica_lost a;");
+	assert_int_equal(inventory_find(&inventory, DATA_STORE)->copies[0].state, COPY_MISSING);
+	assert_int_equal(replicas_decide(&inventory, member(A)), RECORD_FILLED);
+	assert_false(replicas_awaits_copy(&inventory, member(A)));
+	member(B)->store = REPLICA_NEW;
 	assert_int_equal(replicas_decide(&inventory, member(B)), RECORD_COPYING);
+	member(A)->record = RECORD_NONE;
+	assert_int_equal(replicas_decide(&inventory, member(A)), RECORD_FIRST);
+}
+
+/* As summary, after a, b and c have given these responses. NULL stands for one that confirms everything. */
+static const char *checked(const char *a, const char *b, const char *c)
+{
+	const char *responses[] = {a, b, c};
+	for (uint64_t id = A; id <= C; id++) {
+		const char *response = responses[id - A];
+		inventory_take_check(&inventory, member(id),
+		                     slice_of(response != NULL ? response : "{" HAS_FILES ",\"store\":6}"));
+	}
+	inventory_end_checks(&inventory);
+	return describe();
+}
+
+static void the_responses_of_the_members_replace_what_they_said_earlier(void **state)
+{
+	(void)state;
+	const char *lacks_files = "{\"files\":{\"known\":true,\"missing\":4},\"store\":6}";
+	count();
+	assert_string_equal(checked(NULL, NULL, NULL), "3/3 3/3 3/3 keep");
+	assert_string_equal(checked(NULL, lacks_files, lacks_files), "3/3 1/3 3/3 keep 1");
+	assert_string_equal(checked(NULL, "{" HAS_FILES ",\"store\":6,\"unshared\":true}", NULL), "3/3 3/3 3/3 keep 2");
+	member(C)->can_check = false; /* A node of the previous release refuses the question. */
+	assert_string_equal(checked(NULL, NULL, ""), "3/3 3/3 3/3 keep");
+	member(C)->can_check = true;
+	assert_string_equal(checked(NULL, NULL, ""), "2/3 2/3 2/3 keep 1 2 3");
+}
+
+static void a_path_is_a_last_copy_unless_it_is_on_a_shared_disk(void **state)
+{
+	(void)state;
+	count();
+	inventory_add_volume(&inventory, SLICE("db/data.0"), "a", true, "");
+	inventory_add_path(&inventory, DATA_HOST_PATH, SLICE("/deleted"), "a")->is_optional = true;
+	inventory_add_path(&inventory, DATA_HOST_PATH, SLICE("/unmounted"), "b");
+	inventory_add_path(&inventory, DATA_REPOSITORY, SLICE("/nfs"), "c");
+	assert_string_equal(describe(), "3/3 3/3 3/3 1/1 1/1 1/1 1/1 keep 1 2 3");
+	assert_string_equal(checked("{" HAS_FILES ",\"store\":6,\"items\":[1,1]}",
+	                            "{" HAS_FILES ",\"store\":6,\"items\":[2]}",
+	                            "{" HAS_FILES ",\"store\":6,\"items\":[3]}"),
+	                    "3/3 3/3 3/3 0/1 0/1 keep 2");
 }
 
 static void a_replica_that_is_behind_can_be_copied_but_replaces_no_other(void **state)
@@ -204,6 +272,7 @@ static void an_empty_replica_is_the_first_only_if_no_other_may_have_data(void **
 	(void)state;
 	rebuild_a(REPLICA_NEW);
 	member(B)->store = member(C)->store = REPLICA_COPYING;
+	member(B)->record = member(C)->record = RECORD_COPYING;
 	for (uint64_t id = B; id <= NEW_A; id++)
 		assert_int_equal(replicas_decide(&inventory, member(id)), RECORD_COPYING);
 	assert_non_null(strstr(remedy(), "from a backup"));
@@ -276,6 +345,9 @@ int main(void)
 		TEST(a_removed_replica_is_a_problem_until_it_is_forgotten),
 		TEST(an_incomplete_or_unloaded_replica_does_not_replace_a_whole_one),
 		TEST(a_replica_that_is_behind_can_be_copied_but_replaces_no_other),
+		TEST(an_emptied_replica_is_lost_until_it_is_forgotten),
+		TEST(the_responses_of_the_members_replace_what_they_said_earlier),
+		TEST(a_path_is_a_last_copy_unless_it_is_on_a_shared_disk),
 		TEST(a_damaged_replica_is_a_problem_if_none_can_repair_it),
 		TEST(an_empty_replica_is_the_first_only_if_no_other_may_have_data),
 		TEST(files_are_at_risk_when_one_server_has_them_and_another_lags),

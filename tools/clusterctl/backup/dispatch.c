@@ -167,10 +167,3 @@ static int resume(struct backup *backup)
 }
 BACKUP_HANDLER(backup_resume, resume)
 BACKUP_HANDLER(backup_take_over, backup_take_over)
-
-static int forget_store(struct backup *backup)
-{
-	int code = backup_put(backup, BACKUP_KEY_STORE, NULL);
-	return code != EXIT_DONE ? code : backup_put(backup, BACKUP_KEY_STORE_ID, NULL);
-}
-BACKUP_HANDLER(backup_forget_store, forget_store)

@@ -1,8 +1,10 @@
 /* `clusterctl node stop`, the first step of a recovery. It needs no quorum and no running daemon. As at a shutdown of the
- * machine, the daemon gets SIGTERM first and the supervisors afterwards, so their tasks count as lost and not as failed. */
+ * machine, the daemon gets SIGTERM first and the supervisors afterwards, so their tasks count as lost and not as failed.
+ * The daemon hands over its writes to the store at any stop. This command asks for that itself, to learn the result. */
 #include "support.h"
 #include "ask.h"
 
+#include "base/memory.h"
 #include "overlay/protocol.h"
 #include "process/strays.h"
 #include "store/lock.h"
@@ -16,6 +18,30 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
+
+#define HANDOVER_MS 10000
+
+/* Returns an exit code for the command, which stops the node in any case. */
+static int hand_over_store(struct context *context)
+{
+	struct client_options options = client_options_of(context);
+	const msec usual = context->timeout;
+	bool answered = false;
+	int code = 0;
+	options.timeout = context->timeout = msec_earlier(usual, HANDOVER_MS);
+	if (context->client != NULL || client_open(&options, &context->client, &context->error) == 0)
+		code = ask_service(context, NULL, "store", "stop", SLICE(""), &answered);
+	context->timeout = usual;
+	if (answered && (code == ERR_CONFLICT || code == ERR_TIMEOUT))
+		return FAIL_WITH(
+			EXIT_FAILED,
+			"the node stops, but its last writes to the store are only on its disk, so start it again "
+			"before you wipe it: %s",
+			context->error.text);
+	if (answered && code == 0 && context->last_reply.payload.size != 0)
+		fputs("No other replica of the store responds, so the last writes stay on this node's disk.\n", stderr);
+	return EXIT_DONE;
+}
 
 /* Returns 0 if it is not known. The id in the lock file may be that of a container's namespace. */
 static pid_t find_daemon(void)
@@ -64,6 +90,9 @@ int run_node_stop(struct context *context, const struct arguments *arguments)
 	if (directory == NULL || strstr(context->address, directory) != context->address)
 		return FAIL_WITH(EXIT_USAGE, "run this on the node's machine, with --data-dir and no --address; to "
 		                             "prevent accidents, CLUSTERD_DATA_DIR does not count");
+	char *replica = mem_format("%s/extensions/store/store.db", directory);
+	int code = lock_is_held(directory) && access(replica, F_OK) == 0 ? hand_over_store(context) : EXIT_DONE;
+	mem_free(replica);
 	if (chdir(directory) != 0 || access("lock", R_OK) != 0)
 		return FAIL_WITH(EXIT_FAILED,
 		                 "cannot read %s/lock: %s; name a node's data directory, as its user or root",
@@ -83,5 +112,5 @@ int run_node_stop(struct context *context, const struct arguments *arguments)
 	}
 	fprintf(stderr, "The node and its tasks have stopped. If it is a service, disable that, or it starts at the "
 	                "next boot.\n");
-	return EXIT_DONE;
+	return code;
 }

@@ -268,6 +268,19 @@ static char *unescape(struct backup *backup, const char *tag)
 	return text;
 }
 
+/* The restored directory has a new stamp, and may be on an heir of its node. The catalog may not track the path. */
+static int adopt_path(struct backup *backup, const char *node, const char *self, char *path)
+{
+	Clusterd__Wire__ChangeHostPath body = CLUSTERD__WIRE__CHANGE_HOST_PATH__INIT;
+	body.member = BACKUP_FIELD(node);
+	body.path = path;
+	int code = backup_ask(backup,
+	                      strcmp(node, self) == 0 ? BACKUP_REQUEST(ADOPT_HOST_PATH, adopt_host_path, &body)
+	                                              : BACKUP_REQUEST(FORGET_HOST_PATH, forget_host_path, &body),
+	                      SLICE(""));
+	return code == 0 || code == ERR_NOT_FOUND ? 0 : backup_fail("%s", backup->error.text);
+}
+
 /* Restores a host path if it is to be on this machine, and otherwise lists it. */
 static int recover_path(struct recovery *recovery, const struct backup_snapshot *copy)
 {
@@ -292,7 +305,8 @@ static int recover_path(struct recovery *recovery, const struct backup_snapshot 
 		bool has_data = backup_path_has_data(path);
 		if (!has_data && backup_restore_path(backup, copy, path) == 0) {
 			fprintf(stderr, "restored the host path %s on %s from the backup %s\n", path, self, copy->id);
-			return backup_put(backup, key, cluster);
+			return adopt_path(backup, node, self, path) != 0 ? EXIT_FAILED
+			                                                 : backup_put(backup, key, cluster);
 		}
 		remedy = backup_format(backup, "%s; repeat this when it is empty",
 		                       has_data ? "it already has data" : backup->error.text);

@@ -59,6 +59,8 @@ static const struct command_line commands[] = {
 		.summary = "make a running node leave the cluster permanently; by default, the node that is asked",
 		.example = "clusterctl member leave node3",
 		.values_max = 1,
+		.flags = {{"--force", NULL, NULL,
+                           "leave with the last copy of volumes, host paths, backups or the store"}},
 		.run = run_member_leave,
 	},
 	{
@@ -109,6 +111,41 @@ static const struct command_line commands[] = {
 				{"--force", NULL, NULL, "drain even if too many replicas of a job would be down"},
 			},
 		.run = run_node_drain,
+	},
+	{
+		.words = "node retire",
+		.usage = "NAME",
+		.summary = "move a running node's volumes, tasks and replica of the store away, and make it leave",
+		.example = "clusterctl node retire node3",
+		.values_min = 1,
+		.values_max = 1,
+		.flags =
+			{
+				{"--to", NULL, "OTHER", "the node that gets the data (default: any that can take it)"},
+				{"--deadline", NULL, "D", "how long batch tasks and steps may continue (default 1h)"},
+			},
+		.run = run_node_retire,
+	},
+	{
+		.words = "host-path adopt",
+		.usage = "PATH",
+		.summary = "accept the directory that a node now has at a host path, after you have replaced it",
+		.example = "clusterctl host-path adopt /srv/photos --node node2",
+		.values_min = 1,
+		.values_max = 1,
+		.flags = {{"--node", NULL, "NAME", "the path's node"}},
+		.run = run_host_path_adopt,
+	},
+	{
+		.words = "host-path forget",
+		.usage = "PATH",
+		.summary =
+			"give up the files at a host path, without deleting them; its tasks may then start on any node",
+		.example = "clusterctl host-path forget /srv/photos --node node2",
+		.values_min = 1,
+		.values_max = 1,
+		.flags = {{"--node", NULL, "NAME", "the path's node"}},
+		.run = run_host_path_forget,
 	},
 	{
 		.words = "node holdings",

@@ -19,6 +19,9 @@ int run_member_remove(struct context *context, const struct arguments *arguments
 int run_member_promote(struct context *context, const struct arguments *arguments);
 int run_leader_transfer(struct context *context, const struct arguments *arguments);
 int run_node_drain(struct context *context, const struct arguments *arguments);
+int run_node_retire(struct context *context, const struct arguments *arguments);
+int run_host_path_adopt(struct context *context, const struct arguments *arguments);
+int run_host_path_forget(struct context *context, const struct arguments *arguments);
 int run_node_holdings(struct context *context, const struct arguments *arguments);
 int run_node_status(struct context *context, const struct arguments *arguments);
 int run_node_eligibility(struct context *context, const struct arguments *arguments);

@@ -1,4 +1,4 @@
-/* See copies.h. This also has `clusterctl copies`. */
+/* See copies.h. This also has `clusterctl copies` and the commands for host paths. */
 #include "copies.h"
 
 #include "ask.h"
@@ -10,11 +10,12 @@
 #include "workflows/registration.h"
 
 #define POLL_MS 50
+#define INVENTORY_MS 12000 /* The leader waits up to nine seconds for a silent node. */
 
 struct slice copies_of(struct context *context)
 {
 	struct slice json;
-	client_set_timeout(context->client, msec_earlier(context->timeout, LEADER_RESPONSE_MS));
+	client_set_timeout(context->client, msec_earlier(context->timeout, INVENTORY_MS));
 	try_json(context, REQUEST(list_copies, ListCopies, NO_FIELDS), &json);
 	client_set_timeout(context->client, context->timeout);
 	return json;
@@ -31,49 +32,70 @@ struct slice copies_of_kind(struct slice inventory, const char *kind)
 
 static void append_name(struct context *context, struct slice data, struct buffer *out)
 {
-	buffer_format(out, "%s%s", json_is(json_get(data, "kind"), "volume") ? "volume " : "",
+	struct slice kind = json_get(data, "kind");
+	buffer_format(out, "%s%s",
+	              json_is(kind, "volume")       ? "volume "
+	              : json_is(kind, "host_path")  ? "host path "
+	              : json_is(kind, "repository") ? "repository "
+	                                            : "",
 	              json_keep(&context->arena, json_get(data, "name")));
 }
 
-/* ---- Warnings ---- */
+/* ---- What goes with a node ---- */
 
 static bool is_member(struct slice member, const char *node)
 {
 	return json_is(json_get(member, "node"), node) || slice_is(json_get(member, "id"), node);
 }
 
-static bool has_unloaded_store(struct slice inventory, struct slice member)
-{
-	JSON_EACH (copy, copies_of_kind(inventory, "store")) {
-		if (slice_equal(json_get(copy, "id"), json_get(member, "id")))
-			return json_is(json_get(copy, "state"), "unloaded");
-	}
-	return false;
-}
-
-/* A running node hands over what it serves, or else it stays. `member remove` looks for each stored file. */
-void warn_of_last_copies(struct context *context, struct slice inventory, const char *node, bool is_running)
+struct slice copies_find_member(struct slice inventory, const char *node, bool is_running)
 {
 	JSON_EACH (member, json_get(inventory, "nodes")) {
-		if (!is_member(member, node) || json_is(json_get(member, "state"), "alive") != is_running)
+		if (is_member(member, node) && json_is(json_get(member, "state"), "alive") == is_running)
+			return member;
+	}
+	return SLICE("");
+}
+
+struct slice copies_find_copy(struct slice copies, struct slice member)
+{
+	JSON_EACH (copy, copies) {
+		if (slice_equal(json_get(copy, "id"), json_get(member, "id")))
+			return copy;
+	}
+	return SLICE("");
+}
+
+/* A single copy counts even if it is missing, because its disk may only be unmounted, and its tasks wait for that node. */
+const char *copies_names_of_kind(struct context *context, struct slice inventory, struct slice member, const char *kind)
+{
+	struct buffer names = BUFFER_EMPTY;
+	JSON_EACH (data, json_get(inventory, "data")) {
+		if (!json_is(json_get(data, "kind"), kind) ||
+		    copies_find_copy(json_get(data, "copies"), member).size == 0)
 			continue;
-		if (is_running && json_get_bool(member, "has_unknown_writes"))
-			print_error(
-				"warning: %s cannot hand over its writes to the store, because the store is not loaded "
-				"there; keep extensions/store from its data directory",
-				node);
+		buffer_append_string(&names, names.size != 0 ? ", " : "");
+		append_name(context, data, &names);
+	}
+	const char *text = arena_string(&context->arena, buffer_slice(&names));
+	buffer_finish(&names);
+	return text;
+}
+
+void warn_of_last_copies(struct context *context, struct slice inventory, const char *node)
+{
+	JSON_EACH (member, json_get(inventory, "nodes")) {
+		if (!is_member(member, node) || json_is(json_get(member, "state"), "alive"))
+			continue;
 		JSON_EACH (data, json_get(member, "last_copy_of")) {
-			struct slice kind = json_get(data, "kind");
-			if (json_is(kind, "store") && (!is_running || has_unloaded_store(inventory, member)))
+			if (json_is(json_get(data, "kind"), "store"))
 				print_error("warning: %s has the last copy of the store; keep extensions/store from "
 				            "its data "
 				            "directory, if you still have it",
 				            node);
-			else if (is_running && !json_is(kind, "volume"))
-				fprintf(stderr,
-				        "%s: it has the last copy of the %s, and leaves only if another node takes "
-				        "it\n",
-				        node, json_keep(&context->arena, json_get(data, "name")));
+			else if (json_is(json_get(data, "kind"), "repository"))
+				print_error("warning: %s has the repository of the backups, %s", node,
+				            json_keep(&context->arena, json_get(data, "name")));
 		}
 	}
 }
@@ -176,6 +198,28 @@ static void print_table(struct context *context, struct slice items,
 	output_objects(OUTPUT_TABLE, buffer_slice(&rows), stdout);
 	buffer_finish(&cell);
 	buffer_finish(&rows);
+}
+
+static int change_host_path(struct context *context, const struct arguments *arguments, bool forgets)
+{
+	Clusterd__Wire__ChangeHostPath body = CLUSTERD__WIRE__CHANGE_HOST_PATH__INIT;
+	if (!flag_given(arguments, "--node"))
+		return FAIL_WITH(EXIT_USAGE, "name the path's node with --node; see clusterctl copies");
+	body.member = unconst(flag_value(arguments, "--node"));
+	body.path = unconst(arguments->values[0]);
+	return ask_simple(context,
+	                  forgets ? REQUEST_WITH(forget_host_path, &body) : REQUEST_WITH(adopt_host_path, &body),
+	                  SLICE(""));
+}
+
+int run_host_path_adopt(struct context *context, const struct arguments *arguments)
+{
+	return change_host_path(context, arguments, false);
+}
+
+int run_host_path_forget(struct context *context, const struct arguments *arguments)
+{
+	return change_host_path(context, arguments, true);
 }
 
 int run_copies(struct context *context, const struct arguments *arguments)

@@ -72,8 +72,13 @@ void holdings_warn(struct context *context, const char *node, struct slice holdi
 	else if (volumes[0] != '\0')
 		print_error("warning: these volumes exist only on %s, so their tasks cannot run elsewhere: %s", node,
 		            volumes);
-	holdings_print(context, holdings, "copies", "other copies of volumes on its disk");
 	holdings_print(context, holdings, "host_paths", "writable paths whose files stay behind");
+	holdings_print_leftovers(context, holdings);
+}
+
+void holdings_print_leftovers(struct context *context, struct slice holdings)
+{
+	holdings_print(context, holdings, "copies", "other copies of volumes on its disk");
 	if (binds_other_jobs(holdings))
 		holdings_print(context, holdings, "bound_jobs", "jobs whose settings allow no other available node");
 }

@@ -11,5 +11,7 @@ const char *holdings_names(struct context *context, struct slice holdings, const
 /* Prints "NODE: WHAT: NAMES", unless the list is empty. */
 void holdings_print(struct context *context, struct slice holdings, const char *list, const char *what);
 void holdings_warn(struct context *context, const char *node, struct slice holdings);
+/* Prints only the part of that which costs no data: unused copies of volumes, and jobs that need the node. */
+void holdings_print_leftovers(struct context *context, struct slice holdings);
 
 #endif

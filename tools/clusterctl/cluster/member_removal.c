@@ -1,4 +1,5 @@
-/* `member leave` and `member remove`. Both say which node goes, and what goes with it. */
+/* `member leave` and `member remove`. Both say which node goes, and what goes with it. A node leaves only with data that
+ * it can hand over, unless it is forced to. */
 #include "ask.h"
 #include "copies.h"
 #include "default_node.h"
@@ -93,7 +94,73 @@ static int hand_over_files(struct context *context, const char *name, bool *ret_
 	return code != 0 ? report(context) : 0;
 }
 
-static int leave(struct context *context, const char *name, msec limit)
+struct departure {
+	const char *name;
+	bool is_forced;
+	bool loses_data;
+};
+
+/* `what` may be empty. */
+static void note_loss(struct departure *departure, const char *what, const char *remedy)
+{
+	if (what[0] == '\0')
+		return;
+	departure->loses_data = true;
+	if (departure->is_forced)
+		fprintf(stderr, "%s: leaves with: %s\n", departure->name, what);
+	else
+		fprintf(stderr, "%s: has the only copy of: %s; %s\n", departure->name, what, remedy);
+}
+
+static bool is_last_copy_of_store(struct slice member)
+{
+	JSON_EACH (data, json_get(member, "last_copy_of")) {
+		if (json_is(json_get(data, "kind"), "store"))
+			return true;
+	}
+	return false;
+}
+
+/* A replica that runs hands its records over, or keeps the node from leaving. So do the vote and the stored files. */
+static int check_data(struct context *context, struct departure *departure, struct slice holdings)
+{
+	const struct slice inventory = copies_of(context);
+	const struct slice member = copies_find_member(inventory, departure->name, true);
+	const struct slice store = json_get(copies_find_copy(copies_of_kind(inventory, "store"), member), "state");
+	if (member.size == 0 && !departure->is_forced)
+		return FAIL_WITH(
+			EXIT_FAILED,
+			"%s stays, because the leader cannot tell which data only that node has: %s; repeat the "
+			"command, or use --force",
+			departure->name, inventory.size == 0 ? context->error.text : "the node does not respond to it");
+	note_loss(departure, copies_names_of_kind(context, inventory, member, "volume"),
+	          "move each, or give it up with `clusterctl volume delete` or `volume forget`");
+	note_loss(departure, copies_names_of_kind(context, inventory, member, "host_path"), HOST_PATH_ADVICE);
+	note_loss(departure, copies_names_of_kind(context, inventory, member, "repository"), REPOSITORY_ADVICE);
+	if (json_is(store, "unloaded"))
+		note_loss(departure, "its last writes to the store",
+		          "load the store there, so that it can hand them over");
+	else if ((json_is(store, "missing") || json_is(store, "damaged")) && is_last_copy_of_store(member))
+		note_loss(departure, "the store, which is lost or damaged there", "see `clusterctl problems`");
+	JSON_EACH (copy, json_get(holdings, "copies")) {
+		char *what = mem_format("a directory that may be newer than the volume %s/%s.%lld",
+		                        json_keep(&context->arena, json_get(copy, "job")),
+		                        json_keep(&context->arena, json_get(copy, "name")),
+		                        json_get_number(copy, "task"));
+		if (json_is(json_get(copy, "state"), "may be newer"))
+			note_loss(departure, what, "see `clusterctl problems`");
+		mem_free(what);
+	}
+	if (!departure->loses_data || departure->is_forced)
+		return 0;
+	return FAIL_WITH(
+		EXIT_FAILED,
+		"%s stays, because that data would be lost; `clusterctl node retire %s` moves what it can, and "
+		"`member leave --force` gives the data up",
+		departure->name, departure->name);
+}
+
+static int leave(struct context *context, const char *name, bool is_forced, msec limit)
 {
 	struct waiting waiting = {.context = context};
 	bool frozen = false;
@@ -101,7 +168,7 @@ static int leave(struct context *context, const char *name, msec limit)
 	int code;
 	do {
 		left = limit == MSEC_NEVER ? limit : limit - waiting_time(&waiting);
-		if ((code = store_hand_over(context, name, &frozen)) != 0)
+		if ((code = store_hand_over(context, name, is_forced, &frozen)) != 0)
 			return code;
 		code = try_ask_within(context, frozen ? msec_earlier(left, REFREEZE_MS) : left,
 		                      REQUEST(leave, Leave, NO_FIELDS), NULL);
@@ -140,21 +207,23 @@ int run_member_leave(struct context *context, const struct arguments *arguments)
 	if (code != 0 || name == NULL)
 		return code != 0 ? code : report(context);
 	struct slice holdings = holdings_of(context, name);
-	holdings_warn(context, name, holdings);
-	if (by_chance && (holdings.size == 0 || holdings_names(context, holdings, "volumes")[0] != '\0'))
+	struct departure departure = {name, .is_forced = flag_given(arguments, "--force")};
+	if (by_chance && departure.is_forced)
 		return FAIL_WITH(EXIT_FAILED,
 		                 "%s stays, because it is only the first node that responded; name one: clusterctl "
 		                 "member leave NAME",
 		                 name);
 	if (by_chance)
 		print_error("warning: no node was named, so this applies to %s, the first that responded", name);
-	warn_of_last_copies(context, copies_of(context), name, true);
+	if ((code = check_data(context, &departure, holdings)) != 0)
+		return code;
+	holdings_print_leftovers(context, holdings);
 	holdings_print(context, holdings, "tasks", "tasks that end when it leaves");
 	holdings_print(context, holdings, "steps", "steps that end when it leaves");
 	holdings_print(context, holdings, "only_here", "steps that no other node can run");
 	code = hand_over_files(context, name, &has_files);
-	if (code != 0 ||
-	    (code = leave(context, name, has_files ? timeout_or(context, LAST_FILES_MS) : context->timeout)) != 0)
+	if (code != 0 || (code = leave(context, name, departure.is_forced,
+	                               has_files ? timeout_or(context, LAST_FILES_MS) : context->timeout)) != 0)
 		return code;
 	await_exit(context);
 	fprintf(stderr, "%s has left the cluster\n", name);
@@ -191,7 +260,7 @@ int run_member_remove(struct context *context, const struct arguments *arguments
 	if (code != 0)
 		return code;
 	fprintf(stderr, "removed the failed member %s\n", name);
-	warn_of_last_copies(context, copies, name, false);
+	warn_of_last_copies(context, copies, name);
 	bool checked = warn_of_lost_files(context, name);
 	if (json_get_bool(holdings, "alive") && json_get_bool(holdings_of(context, name), "alive")) {
 		print_error("warning: another member named %s counts as alive, so it stays. Use `member leave` on it, "

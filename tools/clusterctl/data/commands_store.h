@@ -18,7 +18,7 @@ int run_store_backup(struct context *context, const struct arguments *arguments)
 
 /* Makes the node's store, if it has one, send its records to the other replicas. Returns 0, or prints the error and
  * returns an exit code. `ret_frozen`: the store now refuses writes, for a minute or until store_resume. */
-int store_hand_over(struct context *context, const char *name, bool *ret_frozen);
+int store_hand_over(struct context *context, const char *name, bool is_forced, bool *ret_frozen);
 void store_resume(struct context *context);
 
 #endif

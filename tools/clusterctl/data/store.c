@@ -16,6 +16,7 @@
 /* The store has lower limits and checks them. This one only stops an endless input. */
 #define INPUT_MAX 1000000
 #define HANDOVER_MS 600000
+#define POLL_MS 50
 
 static void append_netstring(struct buffer *out, struct slice text)
 {
@@ -210,7 +211,8 @@ int run_store_forget(struct context *context, const struct arguments *arguments)
 	if (!answered)
 		return report(context);
 	const struct error refusal = context->error;
-	bool has_refused = code != 0 && code != ERR_NOT_FOUND && code != ERR_INVALID;
+	/* The replicas refuse to forget one that runs, but the leader does so if that replica has lost its data. */
+	bool has_refused = code != 0 && code != ERR_NOT_FOUND && code != ERR_INVALID && code != ERR_CONFLICT;
 	int recorded = has_refused
 	                       ? code
 	                       : try_ask_within(context, msec_earlier(context->timeout, LEADER_RESPONSE_MS),
@@ -228,9 +230,46 @@ int run_store_forget(struct context *context, const struct arguments *arguments)
 	return code == ERR_TIMEOUT ? EXIT_TIME : EXIT_FAILED;
 }
 
+int run_backup_forget_store(struct context *context, const struct arguments *arguments)
+{
+	struct slice inventory;
+	(void)arguments;
+	int code = ask_json(context, REQUEST(list_copies, ListCopies, NO_FIELDS), &inventory);
+	JSON_EACH (copy, copies_of_kind(inventory, "store")) {
+		struct slice state = json_get(copy, "state");
+		if (code != 0 || json_is(state, "whole") || json_is(state, "behind") || json_is(state, "copying"))
+			continue;
+		code = call_command(context, "store forget",
+		                    (const char *[]){arena_string(&context->arena, json_get(copy, "id")), NULL}, NULL);
+		if (code == 0)
+			fprintf(stderr, "gave up the replica of %s\n",
+			        json_keep(&context->arena, json_get(copy, "node")));
+	}
+	return code;
+}
+
 static int cannot_write(const char *path)
 {
 	return FAIL_WITH(EXIT_FAILED, "cannot write %s: %s", path, strerror(errno));
+}
+
+/* A new replica is busy until it learns, within moments, whether it is the first one and needs no copy. */
+static int ask_for_piece(struct context *context, const char *node, struct slice request)
+{
+	struct waiting waiting = {.context = context, .interval = POLL_MS};
+	bool answered;
+	int code = need_client(context);
+	if (code != 0)
+		return code;
+	do
+		code = ask_service(context, node, "store", "backup", request, &answered);
+	while (code == ERR_BUSY && waiting_time(&waiting) < LEADER_RESPONSE_MS && wait_more(&waiting, NULL) == 0);
+	if (code == 0 || !answered)
+		return code == 0 ? 0 : report(context);
+	print_error("%s", context->error.text);
+	if (code == ERR_NOT_FOUND)
+		print_error("load the store on this node with `clusterctl extension load store`");
+	return code == ERR_TIMEOUT ? EXIT_TIME : EXIT_FAILED;
 }
 
 /* Each reply has the next request and a piece of the file. The last piece is empty. */
@@ -240,7 +279,7 @@ static int download_backup(struct context *context, const char *node, FILE *file
 	struct slice next;
 	struct slice piece = {0};
 	int code;
-	while ((code = call_method(context, node, "backup", buffer_slice(&request))) == 0) {
+	while ((code = ask_for_piece(context, node, buffer_slice(&request))) == 0) {
 		struct slice rest = context->last_reply.payload;
 		buffer_clear(&request);
 		if (!take_netstring(&rest, &next) || !take_netstring(&rest, &piece))
@@ -277,7 +316,7 @@ int run_store_backup(struct context *context, const struct arguments *arguments)
 	return code;
 }
 
-int store_hand_over(struct context *context, const char *name, bool *ret_frozen)
+int store_hand_over(struct context *context, const char *name, bool is_forced, bool *ret_frozen)
 {
 	bool answered;
 	int code = need_client(context);
@@ -295,12 +334,14 @@ int store_hand_over(struct context *context, const char *name, bool *ret_frozen)
 		return FAIL_WITH(EXIT_TIME,
 		                 "the node stays, because it is still sending the store's records to the other "
 		                 "replicas; repeat the command later, with a longer --timeout");
+	} else if (code == ERR_CONFLICT && is_forced) {
+		fprintf(stderr, "%s: leaves with: the store; %s\n", name, context->error.text);
 	} else if (code != 0 && code != ERR_NOT_FOUND) {
-		print_error(
-			"the node stays, because it may have the only copy of writes to the store: %s\n"
-			"Run `clusterctl extension load store --node OTHER`, and try again. To leave anyway, run "
-			"`clusterctl store backup FILE --node %s` and `clusterctl extension unload store --node %s`.",
-			context->error.text, name, name);
+		print_error("the node stays, because it may have the only copy of writes to the store: %s\n"
+		            "Run `clusterctl node retire %s`, which gives the store another replica, or give those "
+		            "writes up with "
+		            "--force.",
+		            context->error.text, name);
 		return EXIT_FAILED;
 	}
 	return 0;

@@ -10,6 +10,8 @@
 #include "queries/jobs.h"
 #include "queries/volumes.h"
 #include "queries/cluster.h"
+#include "records/version.h"
+#include "workflows/registration.h"
 
 #include <string.h>
 
@@ -84,7 +86,9 @@ static int await_replacements(struct drain *drain)
 	struct slice row;
 	const char *first = DECIMAL(drain->first_allocation);
 	char progress[sizeof drain->shown];
-	int code = ask_row(drain->context, SQL(DRAINED_BOUND, drain->node, first), &row);
+	bool has_paths = cluster_has_feature(drain->context, FEATURE_HOST_PATHS) > 0;
+	int code = ask_row(drain->context,
+	                   SQL(has_paths ? DRAINED_BOUND_WITH_PATHS : DRAINED_BOUND, drain->node, first), &row);
 	long long bound = cell_number(row, 0);
 	if (bound > 0)
 		fprintf(stderr, "%s: tasks that stay stopped because their volumes are on this node: %lld\n",

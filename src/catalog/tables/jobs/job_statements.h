@@ -30,7 +30,19 @@
 	NEXT(struct slice, node, text) NEXT(bool, created, number) NEXT(struct slice, stamp, text) \
 	NEXT(struct slice, moving_to, text) NEXT(uint64_t, move_id, optional)
 
+#define HOST_PATH_COLUMNS(FIRST, NEXT) \
+	FIRST(struct slice, node, name) NEXT(struct slice, path, name) NEXT(struct slice, job, name) \
+	NEXT(struct slice, stamp, name) NEXT(uint32_t, task, number)
+#define HOST_PATH_ROWS "SELECT " ROW_NAMES(HOST_PATH_COLUMNS) " FROM host_path"
+
 #define JOB_STATEMENTS(X) \
+	X(STATEMENT_HOST_PATHS, HOST_PATH_ROWS " ORDER BY node, path, job, task") \
+	X(STATEMENT_HOST_PATHS_OF_TASK, HOST_PATH_ROWS " WHERE job = ?1 AND task = ?2 ORDER BY path, node") \
+	X(STATEMENT_HOST_PATH_USERS, HOST_PATH_ROWS " WHERE node = ?1 AND path = ?2 ORDER BY job, task") \
+	X(STATEMENT_HOST_PATH_PUT, "INSERT OR REPLACE INTO host_path" ROW_INSERT(HOST_PATH_COLUMNS)) \
+	X(STATEMENT_HOST_PATH_STAMP, "UPDATE host_path SET stamp = ?3 WHERE node = ?1 AND path = ?2 AND stamp <> ?3") \
+	X(STATEMENT_HOST_PATH_DELETE, "DELETE FROM host_path WHERE node = ?1 AND ?2 IN ('', path)") \
+	X(STATEMENT_HOST_PATHS_RENAME, "UPDATE OR REPLACE host_path SET node = ?2 WHERE node = ?1") \
 	BUILD_STATEMENTS(X) \
 	CALL_USAGE_STATEMENTS(X) \
 	STEP_RESULT_STATEMENTS(X) \

@@ -52,15 +52,17 @@ int store_replicas_set(struct machine *machine, const Log__JobControl *control)
 	return rewrite(machine, control->node, to_slice(control->node_name), (enum replica_record)record, NULL);
 }
 
-/* A member that leaves also gives up the replicas of its predecessors. A new leader repeats its row, when the name may have a
- * new owner, so only the first one counts. */
+/* A member that leaves has handed its replica over, or was forced to leave. In the logs of release 0.10, it also gives up
+ * the replicas of its predecessors. A new leader repeats its row, when the name may have a new owner, so only the first one
+ * counts. */
 int store_replicas_note_node(struct machine *machine, const struct catalog_node *row)
 {
 	const struct node_use *use = machine_node(machine, row->id);
 	if (machine->version < FEATURE_COPIES || machine->store_replicas.size == 0 || use == NULL || use->left ||
 	    !slice_is(row->state, "left"))
 		return 0;
-	return rewrite(machine, row->id, row->name, RECORD_NONE, use->name);
+	return rewrite(machine, row->id, row->name, RECORD_NONE,
+	               machine->version < FEATURE_KEPT_REPLICAS ? use->name : NULL);
 }
 
 void machine_store_replicas(const struct machine *machine, struct copy_inventory *inventory)

@@ -5,6 +5,7 @@
 #include "catalog/tables/jobs/job_history.h"
 #include "coordinator/state/cluster/store_replicas.h"
 #include "coordinator/state/jobs/awaited_nodes.h"
+#include "coordinator/state/jobs/host_paths.h"
 #include "coordinator/state/jobs/job_arrays.h"
 #include "coordinator/state/jobs/job_retry.h"
 #include "coordinator/state/jobs/networks.h"
@@ -69,6 +70,10 @@ int apply_job_control(struct machine *machine, const Log__Entry *command, struct
 		return networks_set_tunnel(machine, control);
 	case JOB_ACTION_SET_RESOURCES:
 		return node_use_set_resources(machine, control);
+	case JOB_ACTION_STAMP_PATH:
+	case JOB_ACTION_ADOPT_PATH:
+	case JOB_ACTION_FORGET_PATH:
+		return host_path_control(machine, control, ret_answer);
 	case JOB_ACTION_SET_REPLICA:
 		return store_replicas_set(machine, control);
 	case JOB_ACTION_END:

@@ -9,6 +9,7 @@
  * uses only a directory whose stamp agrees with the catalog's (records/volume_stamp.h). */
 #include "coordinator/state/jobs/internal.h"
 
+#include "catalog/tables/jobs/host_paths.h"
 #include "coordinator/state/cluster/former_nodes.h"
 #include "base/json_reader.h"
 #include "catalog/tables/jobs/job_volumes.h"
@@ -139,10 +140,12 @@ int volumes_follow_name(struct machine *machine, uint64_t node, struct slice nam
 			return 0; /* it has taken over the name, and may have the volumes by now */
 	}
 	for (struct job *job = machine->jobs; job != NULL; job = job->hh.next) {
-		if (job_placed_definition(job)->job->volume_count > 0)
+		const struct job_settings *settings = job_placed_definition(job)->job;
+		if (machine->version >= FEATURE_HOST_PATHS ? job_may_have_data(settings) : settings->volume_count > 0)
 			job_changed(machine, job);
 	}
-	return catalog_volumes_rename_node(machine->catalog, slice_of(use->name), name);
+	int code = catalog_host_paths_rename_node(machine->catalog, slice_of(use->name), name);
+	return code != 0 ? code : catalog_volumes_rename_node(machine->catalog, slice_of(use->name), name);
 }
 
 static bool is_shared(const struct catalog_volume *volume)

@@ -1,6 +1,7 @@
 #include "coordinator/state/jobs/internal.h"
 
 #include "base/memory.h"
+#include "coordinator/state/jobs/host_paths.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -235,8 +236,11 @@ static uint32_t replicas_down(const struct machine *machine, const struct job *j
 	bool can_move = settings->volume_count == 0 && settings->placement != JOB_PINNED;
 	uint64_t room = 0;
 	uint32_t up = 0;
-	for (const struct allocation *one = job->allocations; one != NULL; one = one->by_task.next)
-		up += is_up(one) && (can_move || stays_in_use(one->use, drained));
+	for (const struct allocation *one = job->allocations; one != NULL; one = one->by_task.next) {
+		struct path_home home;
+		bool has_path = machine_path_home(machine, job->definition, one->task, &home) == 0 && home.node[0] != '\0';
+		up += is_up(one) && ((can_move && !has_path) || stays_in_use(one->use, drained));
+	}
 	for (const struct node_use *use = machine->nodes; use != NULL; use = use->hh.next)
 		room += stays_in_use(use, drained) ? settings->max_per_node : 0;
 	return job->count - (settings->max_per_node != 0 && room < up ? (uint32_t)room : up);

@@ -1,4 +1,5 @@
-/* The requests about the copies of the cluster's data (coordinator/copies/inventory.h). The leader serves both. */
+/* The requests about the copies of the cluster's data (coordinator/copies/inventory.h). The leader serves them. */
+#include "node/api/forward.h"
 #include "node/api/handlers.h"
 
 #include "base/json.h"
@@ -6,12 +7,23 @@
 #include "node/jobs/jobs.h"
 #include "node/replication/replication.h"
 
+#include <limits.h>
+
+int node_take_inventory(struct node *node, struct copy_inventory *inventory)
+{
+	copies_take_inventory(node, inventory);
+	int code = volume_stamps_add_to_inventory(node, inventory);
+	return code != 0 ? code : host_paths_add_to_inventory(node, inventory);
+}
+
+/* The daemon asks the nodes. A host without disks, such as the simulator, leaves the response to the node. */
 void request_list_copies(const struct request *request)
 {
 	struct copy_inventory inventory = {0};
 	struct buffer text = BUFFER_EMPTY;
-	copies_take_inventory(request->node, &inventory);
-	if (volume_stamps_add_to_inventory(request->node, &inventory) != 0) {
+	if (request->node->host->clients.local[HOST_COPIES] != NULL) {
+		request_local(request);
+	} else if (node_take_inventory(request->node, &inventory) != 0) {
 		request_catalog_fails(request);
 	} else {
 		inventory_print(&inventory, &text);
@@ -22,7 +34,7 @@ void request_list_copies(const struct request *request)
 }
 
 /* A name selects the former members that had it. A running replica is not forgotten, because it would be recorded again
- * at once. */
+ * at once, but its lost data can be. */
 void request_forget_replica(const struct request *request)
 {
 	struct node *node = request->node;
@@ -34,7 +46,8 @@ void request_forget_replica(const struct request *request)
 	copies_take_inventory(node, &inventory);
 	for (size_t i = 0; i < inventory.member_count && !node->failed; i++) {
 		const struct member_facts *member = &inventory.members[i];
-		bool runs = member->presence == MEMBER_LIVE && member->store >= REPLICA_DAMAGED;
+		bool runs = member->presence == MEMBER_LIVE && member->store >= REPLICA_DAMAGED &&
+		            !replica_is_lost(&inventory, member);
 		if (member->record != RECORD_NONE && !runs &&
 		    (member->id == (uint64_t)id || strcmp(member->name, who) == 0))
 			copies_propose_record(node, member, RECORD_NONE);
@@ -45,4 +58,32 @@ void request_forget_replica(const struct request *request)
 	else
 		request_refuse(request, ERR_NOT_FOUND, "the store has no absent replica %.*s; see `clusterctl copies`",
 		               GOSSIP_NAME_MAX, who);
+}
+
+void request_change_host_path(const struct request *request)
+{
+	const Clusterd__Wire__ChangeHostPath *body = request->message->forget_host_path; /* The two share a union. */
+	bool forgets = request->message->body_case == CLUSTERD__WIRE__REQUEST__BODY_FORGET_HOST_PATH;
+	if (body->path[0] != '/' || strlen(body->path) >= PATH_MAX || strlen(body->member) > GOSSIP_NAME_MAX)
+		request_refuse(request, ERR_INVALID,
+		               "name a node and an absolute path, as `clusterctl copies` shows them");
+	else if (forgets && host_paths_is_in_use(request->node, body->member, slice_of(body->path)))
+		request_refuse(request, ERR_CONFLICT,
+		               "a running task uses the path; stop its job or drain %s first, or give the path the "
+		               "`backup` method `skip`",
+		               body->member);
+	else
+		request_propose(request,
+		                &ENTRY_JOB_CONTROL(.action = forgets ? JOB_ACTION_FORGET_PATH : JOB_ACTION_ADOPT_PATH,
+		                                   .node_name = bytes_of(body->member),
+		                                   .volume = bytes_of(body->path)));
+}
+
+/* An agent has no catalog, so it does not know the members that gossip has forgotten. */
+bool request_secret_keys_forwarded(const struct request *request)
+{
+	if (!request->node->agent || node_leader(request->node) == 0)
+		return false;
+	forward_request(request);
+	return true;
 }

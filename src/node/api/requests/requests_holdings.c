@@ -109,10 +109,11 @@ void request_list_holdings(const struct request *request)
 	json_end_array(json);
 	sites_write_steps(node, use->id, json);
 	write_bound_jobs(node, use->id, json);
-	host_paths_write_of_node(node, use, json);
+	int code = host_paths_write_of_node(node, use, json);
 	json_begin_array(json, "volumes");
 	bool replaced = !use->alive && find_node(node, use->name)->alive; /* volumes go with the name */
-	int code = replaced ? 0 : catalog_volumes_each(node->catalog, write_volume, &listing);
+	if (code == 0 && !replaced)
+		code = catalog_volumes_each(node->catalog, write_volume, &listing);
 	json_end_array(json);
 	json_begin_array(json, "copies");
 	if (code == 0 && !replaced)
