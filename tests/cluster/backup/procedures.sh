@@ -139,7 +139,7 @@ restore() {
 	saved=$written
 	for name in e d c b a; do stop $name; done
 	rm -rf a b c d e ./?-volumes photos photos.hidden
-	of a recover "${repository[@]}" -- "$CLUSTERD" --data-dir "$work/a" --name a --listen 127.0.0.1:0 \
+	of a recover "${repository[@]}" --host-paths -- "$CLUSTERD" --data-dir "$work/a" --name a --listen 127.0.0.1:0 \
 		--secret-file "$secret" >recover.log 2>&1
 	pid_of[a]=$(cat a/lock) || fail "recover has started no node"
 	for name in b c d e; do boot start $name; done

@@ -74,6 +74,36 @@ static void a_slow_minority_is_not_awaited(void **state)
 	assert_false(FIRST.has[0]);
 }
 
+static bool begins_search(bool caught_up)
+{
+	return replicator_begin_search(FIRST.replicator, world.now,
+	                               (struct log_position){(uint64_t)world.now, 1, caught_up, true});
+}
+
+static void a_server_that_is_left_out_of_the_majority_soon_says_what_it_lacks(void **state)
+{
+	(void)state;
+	give(2, 0, 4, 10);
+	give(3, 0, 4, 10);
+	world.peers[2].piece_ms = world.peers[3].piece_ms = STALLED_MS;
+	search(0, true);
+	replicate(2, 0, 4);
+	run_for(1500);
+	assert_false(begins_search(true));
+	run_for(3000);
+	search(4, true);
+}
+
+static void a_server_that_was_cut_off_searches_when_it_is_back(void **state)
+{
+	(void)state;
+	search(0, true);
+	run_for(5000);
+	assert_false(begins_search(true));
+	assert_false(begins_search(false));
+	search(0, true);
+}
+
 static void it_fails_when_no_majority_can_store_it(void **state)
 {
 	(void)state;
@@ -374,6 +404,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(one_copy_of_one_file_is_not_enough),
 		TEST(a_slow_minority_is_not_awaited),
+		TEST(a_server_that_is_left_out_of_the_majority_soon_says_what_it_lacks),
+		TEST(a_server_that_was_cut_off_searches_when_it_is_back),
 		TEST(it_fails_when_no_majority_can_store_it),
 		TEST(no_file_of_a_batch_expires_while_another_is_copied),
 		TEST(a_file_leaves_an_agent_once_whoever_is_said_to_have_it),
