@@ -107,9 +107,9 @@ test("check predicts the worker", async (t) => {
     }
   });
   const edited = workerWith(client, (edit) => EDITS[edit]);
-  const predicted = (await edited.check({ strict: true })).map(({ workflow }) => workflow);
+  const predicted = (await edited.check()).map(({ workflow }) => workflow);
   const warnings = t.mock.method(console, "error", () => {}).mock;
-  const certain = (await edited.check()).map(({ workflow }) => workflow);
+  const certain = (await edited.check({ strict: false })).map(({ workflow }) => workflow);
   const warned = (pattern) =>
     warnings.calls.flatMap(({ arguments: [text] }) => (pattern.test(text) ? [text.split(" ")[1]] : []));
   const doubtful = warned(/a strict check fails/);
@@ -153,7 +153,7 @@ test("a task says when it gets a default in place of a renamed argument", async 
   await worker.declare();
   const id = await client.start("Charge", { cents: 900, discount: 500 });
   assert.deepEqual(
-    (await worker.check({ strict: true })).map(({ instance }) => instance),
+    (await worker.check()).map(({ instance }) => instance),
     [id],
   );
   await serving(worker, async () => assert.equal(await client.wait(id), 0));
@@ -174,7 +174,7 @@ test("unchanged code passes, although a caller has sent an unknown member and le
     client.start("Charge", order),
   ]);
   const warnings = t.mock.method(console, "error", () => {}).mock;
-  assert.deepEqual(await worker.check(), []);
+  assert.deepEqual(await worker.check({ strict: false }), []);
   assert.equal(warnings.callCount(), 3);
 });
 
@@ -263,9 +263,9 @@ test("an edit gives the recorded data in its new type, or is reported", async (t
   });
   for (const each of cases) each.logged = await logOf(client, each.id);
   const warnings = t.mock.method(console, "error", () => {}).mock;
-  assert.deepEqual([await old.check({ strict: true }), warnings.callCount()], [[], 0]);
-  const failed = await edited.check();
-  assert.deepEqual(await edited.check({ strict: true }), failed);
+  assert.deepEqual([await old.check(), warnings.callCount()], [[], 0]);
+  const failed = await edited.check({ strict: false });
+  assert.deepEqual(await edited.check(), failed);
   await serving(edited, async () => {
     for (const { id, name, row, logged } of cases) {
       const failure = failed.find(({ instance }) => instance === id)?.message;
@@ -298,8 +298,14 @@ test("a signal that was ignored stays so under a looser schema, and is reported 
   for (const amount of [500, 5]) await client.signal(id, "add", amount);
   await serving(old, () => until(async () => (await client.published(id)).sum));
   const warnings = t.mock.method(console, "error", () => {}).mock;
-  assert.deepEqual([await old.check(), await looser.check(), warnings.callCount()], [[], [], 0]);
-  assert.match((await untyped.check())[0]?.message ?? "", /would now take a signal that it has ignored/);
+  assert.deepEqual(
+    [await old.check({ strict: false }), await looser.check({ strict: false }), warnings.callCount()],
+    [[], [], 0],
+  );
+  assert.match(
+    (await untyped.check({ strict: false }))[0]?.message ?? "",
+    /would now take a signal that it has ignored/,
+  );
   await client.signal(id, "add", 0);
   await serving(looser, async () => assert.equal(await client.wait(id), 5));
 });

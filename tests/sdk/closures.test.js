@@ -335,14 +335,22 @@ describe("in a worker", () => {
     });
   }
 
-  test("a client that a function uses directly is reported in the instance's log", async () => {
+  test("a function that reads through a client gets a warning, and one that writes is blocked", async () => {
     const worker = new Worker({ client });
     worker.workflow("Direct", async (ctx) => void (client.put("note", "text"), await ctx.sleep(1)));
+    worker.workflow("Reader", async (ctx) => void (client.sql("SELECT 1"), client.get("note"), await ctx.sleep(1)));
     await worker.declare();
     await serving(worker, async () => {
-      const id = await client.start("Direct");
-      await client.wait(id);
-      await until(async () => /^warning: the function uses a Client outside ctx.run/.test(await logOf(client, id)));
+      const writer = await client.start("Direct");
+      const { message } = await until(async () =>
+        (await client.waiting(writer)).find(({ reason }) => reason === "mismatch"),
+      );
+      assert.match(message, /writes through a Client .*closures\.test\.js.*move it into ctx\.run/);
+      await client.terminate(writer);
+      const reader = await client.start("Reader");
+      await client.wait(reader);
+      await until(async () => /^warning: the function uses a Client outside ctx.run/.test(await logOf(client, reader)));
+      assert.equal(await client.get("note"), undefined);
     });
   });
 });

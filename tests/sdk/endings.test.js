@@ -1,7 +1,7 @@
 // A return or restart settles what the function has begun, whether or not the function has awaited it.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CancelledError, NonRetryableError, Worker } from "clusterd";
+import { CancelledError, NonRetryableError, StepError, TimeoutError, Worker } from "clusterd";
 import { startFunction } from "./helpers.js";
 
 const charge = (ctx, name = "charge") => ctx.run(name, () => Promise.reject(new NonRetryableError("declined")));
@@ -90,4 +90,20 @@ test("a cancellation ends the wait for a step", async () => {
   });
   restarting.cancel({ delayMs: 1000 });
   assert.equal(await restarting.result(), "undone");
+});
+
+test("a step's NonRetryableError matches its classes, and any other error only StepError", async () => {
+  class BookingError extends NonRetryableError {}
+  class SoldOut extends BookingError {}
+  const types = [SoldOut, BookingError, NonRetryableError, StepError, TimeoutError];
+  const matches = (error) => types.filter((type) => error instanceof type).map(({ name }) => name);
+  const caught = (thrown) =>
+    startFunction((ctx) => ctx.run("book", () => Promise.reject(thrown), { retries: 0 }).catch(matches)).result();
+  assert.deepEqual(await caught(new SoldOut()), ["SoldOut", "BookingError", "NonRetryableError", "StepError"]);
+  assert.deepEqual(await caught(new BookingError()), ["BookingError", "NonRetryableError", "StepError"]);
+  assert.deepEqual(await caught(new TimeoutError()), ["StepError"]);
+  const recorded = (traceback) => new StepError("book", "error", "BookingError", "", traceback);
+  assert.deepEqual(matches(recorded("at book")), ["StepError"]);
+  const ofPython = recorded("at book\nNot retried, as an instance of: shop.BookingError errors.NonRetryableError");
+  assert.deepEqual([matches(ofPython).length, ofPython.traceback], [3, "at book"]);
 });

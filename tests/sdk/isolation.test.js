@@ -35,13 +35,24 @@ async function besideBystander(t, code) {
 describe("a worker", { concurrency: true, timeout: 120000 * SLOWNESS }, () => {
   for (const stray of [
     `await ctx.run("a", async () => { void Promise.reject(new Error("stray")); });`,
-    `await ctx.run("a", () => (setTimeout(() => { throw new Error("stray"); }), sleep(100)));`,
+    `await ctx.run("a", () => void setTimeout(() => { throw new Error("stray"); })); await ctx.sleep(500);`,
     `queueMicrotask(() => { throw new Error("stray"); }); await ctx.sleep(1);`,
   ]) {
     test(`survives ${stray}`, async (t) => {
       const { client, id } = await besideBystander(t, `worker.workflow("Bad", async (ctx) => { ${stray} });`);
       await client.wait(id);
       assert.match(await logOf(client, id), /warning: nothing has caught an error.*stray/);
+    });
+  }
+
+  for (const stray of [`setTimeout(() => { throw new Error("stray"); })`, `Promise.reject(new Error("stray"))`]) {
+    test(`fails the running attempt that has called ${stray}`, async (t) => {
+      const step = `({ attempt, signal }) => attempt > 1 ? attempt : (${stray}, sleep(60000, 1, { signal }))`;
+      const code = `worker.workflow("Bad", async (ctx) => [
+        await ctx.run("a", ${step}, { backoffMs: 1 }),
+        await ctx.run("b", ${step}, { retries: 0 }).catch((error) => error.message)]);`;
+      const { client, id } = await besideBystander(t, code);
+      assert.deepEqual(await client.wait(id), [2, "stray"]);
     });
   }
 
@@ -55,15 +66,13 @@ describe("a worker", { concurrency: true, timeout: 120000 * SLOWNESS }, () => {
         spawn("sleep", ["60"], { signal });
         queueMicrotask(() => { throw new Error("microtask"); });
         await sleep(60000, 0, { signal });
-      });`;
+      }, { retries: 0 });`;
     const child = spawnWorker(t, node, code);
     const warned = (count) =>
       until(() => child.exitCode !== null || child.printed.match(/in workflow.*no attempt fails/g)?.length === count);
     await child.connected;
-    const id = await node.client.start("Bad");
-    await warned(1);
-    await node.client.cancel(id);
-    await warned(3);
+    await assert.rejects(node.client.run("Bad"), /microtask/);
+    await warned(2);
     assert.equal(child.exitCode, null);
     assert.equal(await node.client.run("Good"), "done");
   });

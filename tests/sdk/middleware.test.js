@@ -76,13 +76,24 @@ test("something that is not a middleware is refused", () => {
     assert.throws(() => new Worker({ middleware }), /middleware must be an array of objects/);
 });
 
-test("a client warns that CLUSTERD_ADDRESS does not direct it", () => {
-  const warningWith = (more) => {
-    const env = { CLUSTERD_DATA_DIR: node.dataDir, CLUSTERD_ADDRESS: "127.0.0.1:1", ...more };
-    return spawnSync(process.execPath, ["-e", "new (require('clusterd').Client)()"], { env, encoding: "utf8" }).stderr;
+test("a client refuses a CLUSTERD_ADDRESS that is not that of the local node", () => {
+  const errorWith = (more) => {
+    const env = { CLUSTERD_DATA_DIR: node.dataDir, ...more };
+    const program = "new (require('clusterd').Client)().get('a')";
+    return spawnSync(process.execPath, ["-e", program], { env, encoding: "utf8" }).stderr;
   };
-  assert.match(warningWith({}), /^warning: CLUSTERD_ADDRESS is only for clusterctl.*set CLUSTERD_URL/);
-  assert.equal(warningWith({ CLUSTERD_URL: "http://127.0.0.1:1" }), "");
+  const line = (name) => readFileSync(join(node.dataDir, name), "utf8").split("\n")[0];
+  assert.match(errorWith({ CLUSTERD_ADDRESS: "127.0.0.1:1" }), /is only for clusterctl.*set CLUSTERD_URL/);
+  assert.equal(errorWith({ CLUSTERD_ADDRESS: "127.0.0.1:1", CLUSTERD_URL: line("http-endpoint") }), "");
+  for (const own of [`127.0.0.1:1,${line("endpoint")}`, join(node.dataDir, "clusterd.sock")])
+    assert.equal(errorWith({ CLUSTERD_ADDRESS: own }), "");
+});
+
+test("limitBy needs a limit, and a declared parameter if there are any", () => {
+  const declare = (settings) => new Worker().task("Sync", () => {}, { limitBy: "tenant", ...settings });
+  assert.throws(() => declare({}), /limitBy of Sync needs rate or concurrency/);
+  assert.throws(() => declare({ rate: "1/s", parameters: [{ name: "user" }] }), /one of its parameters/);
+  declare({ concurrency: 1, parameters: [{ name: "tenant" }] });
 });
 
 test("a context applies only when it is named", () => {

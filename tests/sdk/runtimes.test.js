@@ -47,18 +47,18 @@ test("a rejection is no error while it may be awaited later, and is logged once 
     const [late] = [Promise.all([fail("awaited")]), fail("forgotten"), Promise.reject(new TypeError("a bug"))];
     await ctx.run("stray", async () => void Promise.reject(new Error("in a step")));
     await ctx.signal("go");
-    return late.catch((error) => error.message);
+    ctx.publish("caught", await late.catch((error) => error.message));
   });`;
   const run = async () => {
     const id = await client.start("Late");
     await until(async () => (await collect(client.calls(id))).filter(({ state }) => state === "failed").length === 2);
     await client.signal(id, "go");
-    assert.equal(await client.wait(id), "awaited");
-    await until(async () => /awaited it: StepError: forgotten/.test(await logOf(client, id)));
+    await assert.rejects(client.wait(id), /forgotten failed/);
+    assert.deepEqual(await client.published(id), { caught: "awaited" });
+    await until(async () => /in a step/.test(await logOf(client, id)));
     const log = await logOf(client, id);
     assert.equal(log.match(/awaited it: TypeError: a bug/g).length, 1);
     assert.match(log, /nothing has caught an error of stray.*in a step/);
-    assert.doesNotMatch(log, /awaited it: StepError: awaited/);
   };
   return withWorker(t, code, run, { cache: 0 });
 });
@@ -73,10 +73,13 @@ test("a rejection of the rest of the program still ends it", async (t) => {
   assert.match(child.printed, /mine/);
 });
 
-test("an error in a step's timer leaves the worker running, or on Deno is explained", async (t) => {
-  const code = `worker.workflow("Timer", (ctx) => ctx.run("timer", () => (setTimeout(() => ctx.missing()), sleep(100, 1))));`;
+test("an error in a step's timer fails only its attempt, or on Deno is explained", async (t) => {
+  const code = `worker.workflow("Timer", (ctx) => ctx.run("timer", () => (setTimeout(() => ctx.missing()), sleep(100, 1)), { retries: 0 }));`;
   if (!/deno/.test(process.env.WORKER_RUNTIME))
-    return withWorker(t, code, async () => assert.equal(await client.run("Timer"), 1));
+    return withWorker(t, code, async (child) => {
+      await assert.rejects(client.run("Timer"), /missing is not a function/);
+      assert.equal(child.exitCode, null);
+    });
   const child = spawnWorker(t, node, code);
   await child.connected;
   await client.start("Timer");

@@ -96,22 +96,22 @@ def test_check_fails_if_the_cluster_would_give_the_worker_no_calls(place):
         for edit, fits in ("added", True), ("dropped", False):
             new = clusterd.Worker(node.client)
             define(new, "Case", place, model("Order", EDITS[edit], True))
-            assert [each.instance for each in new.check()] == ([] if fits else [instance])
+            assert [each.instance for each in new.check(strict=False)] == ([] if fits else [instance])
         with serving(new):
             until(lambda: "not the newest" in str(node.client.waiting(instance)))
 
 
 @pytest.mark.parametrize("place", ["argument", "delayed", "task"])
-def test_unchanged_code_passes_with_an_unknown_member_beside_a_default(place, caplog):
+def test_an_unknown_member_beside_a_default_passes_only_a_check_that_is_not_strict(place, caplog):
     with Node() as node:
         worker = clusterd.Worker(node.client)
         define(worker, "Case", place, model("Order", OLD, False))
         worker.register()
         delay = {"delay": 3600} if place == "delayed" else {}
         instance = node.client.start("Case", {"order": {"cents": 900, "note": "thanks"}}, **delay)
-        assert worker.check() == []
+        assert worker.check(strict=False) == []
         assert f"Case {instance}: Order would lose the recorded field note" in caplog.text
-        assert [each.instance for each in worker.check(strict=True)] == [instance]
+        assert [each.instance for each in worker.check()] == [instance]
 
 
 def compare(node, cases):
@@ -130,9 +130,10 @@ def compare(node, cases):
             until(lambda: client.published(ids[name]))
     for name, (edit, place, is_dataclass) in cases.items():
         define(new, name, place, model(f"{name}Order", EDITS[edit], is_dataclass))
-    predicted = {mismatch.workflow for mismatch in new.check(strict=True)}
+    predicted = {mismatch.workflow for mismatch in new.check()}
     assert predicted == {name for name, (edit, _, _) in cases.items() if edit in ("renamed", "required")}
-    assert predicted - {mismatch.workflow for mismatch in new.check()} == {"CaseRenamedDelayed", "CaseRenamedTask"}
+    certain = {mismatch.workflow for mismatch in new.check(strict=False)}
+    assert predicted - certain == {"CaseRenamedDelayed", "CaseRenamedTask"}
     with serving(new):
         for name, (_, place, _) in cases.items():
             if place in ("delayed", "task"):  # The same arguments, without the wait
@@ -333,12 +334,12 @@ def test_an_edit_gives_the_recorded_data_in_its_new_type_or_is_reported(seed, ca
         DAYS.append(seed)
         logged = {name: list(client.logs(instance)) for name, instance in ids.items()}
         caplog.clear()
-        assert (old.check(strict=True), caplog.text) == ([], "")
+        assert (old.check(), caplog.text) == ([], "")
         for name, (change, place, wrapper) in cases.items():
             define_change(new, name, place, *CHANGES[change][1:3], wrapper)
-        failed = {each.workflow: each.message for each in new.check()}
+        failed = {each.workflow: each.message for each in new.check(strict=False)}
         warned = {name: each.args[2] for name in cases for each in caplog.records if each.args[0] == name}
-        assert {each.workflow for each in new.check(strict=True)} == failed.keys()
+        assert {each.workflow for each in new.check()} == failed.keys()
         for name, (change, _, _) in cases.items():
             journal = Journal()
             journal.entries, answered = read_journal(client, f"/v1/instances/{ids[name]}/journal", 0)
@@ -375,7 +376,7 @@ def test_unchanged_code_passes_although_it_has_ignored_or_misread_a_signal(caplo
             until(lambda: client.published(instance))
         monkeypatch.setattr(clusterd.Client, "logs", lambda *_: [])  # The log has been lost.
         caplog.clear()
-        assert (worker.check(strict=True), caplog.text) == ([], "")
+        assert (worker.check(), caplog.text) == ([], "")
 
 
 @dataclasses.dataclass
@@ -410,7 +411,7 @@ def test_unchanged_code_passes_although_its_records_have_other_attributes_than_f
         with serving(worker):
             for instance in [node.client.start("Post", {"parcel": data}) for data in ({}, {"stamp": {}, "label": {}})]:
                 until(lambda: node.client.published(instance))
-        assert (worker.check(strict=True), caplog.text) == ([], "")
+        assert (worker.check(), caplog.text) == ([], "")
 
 
 # Debian has no SQLModel. `tools/check values` installs it, and runs this file.
@@ -442,8 +443,8 @@ if importlib.util.find_spec("sqlmodel"):
             with serving(old):
                 until(lambda: node.client.published(instance))
             caplog.clear()
-            assert (old.check(strict=True), caplog.text) == ([], "")
-            assert worker_with("unset", "tenant").check(strict=True) == []
+            assert (old.check(), caplog.text) == ([], "")
+            assert worker_with("unset", "tenant").check() == []
             assert ("Row.tenant is required, but was not recorded" in caplog.text) == is_typed
 
 
@@ -470,7 +471,7 @@ def test_check_warns_if_a_run_has_recorded_another_type_in_a_dataclass(old, sent
         node.serve(worker_with(old))
         instance = node.client.start("Load")
         until(lambda: node.client.published(instance))
-        assert worker_with(new).check(strict=True) == []
+        assert worker_with(new).check() == []
         assert ("Note.text keeps its recorded" in caplog.text) == is_reported
 
 
@@ -483,7 +484,7 @@ def test_check_looks_inside_a_root_model(caplog):
         define(worker, "Case", "task", kind)
         worker.register()
         node.client.start("Case", {"order": {"tea": {"off": 500}}})
-        assert worker.check(strict=True) == [] and "Line would ignore the recorded member off" in caplog.text
+        assert worker.check() == [] and "Line would ignore the recorded member off" in caplog.text
 
 
 def test_unchanged_code_passes_although_its_validator_refuses_the_value_by_now(caplog):
@@ -502,7 +503,7 @@ def test_unchanged_code_passes_although_its_validator_refuses_the_value_by_now(c
         with serving(worker):
             until(lambda: node.client.published(instance))
         is_open = False
-        assert (worker.check(strict=True), caplog.text) == ([], "")
+        assert (worker.check(), caplog.text) == ([], "")
 
 
 @pytest.mark.parametrize("place", ["delayed", "task"])
@@ -513,6 +514,6 @@ def test_an_alias_only_warns_in_arguments_that_no_worker_has_read(place, caplog)
         worker.register()
         instance = node.client.start("Case", {"order": {"off": 500}})
         text = "Order would ignore the recorded member off, and use a default for off"
-        assert worker.check(strict=True) == [] and text in caplog.text
+        assert worker.check() == [] and text in caplog.text
         with serving(worker):
             until(lambda: text in str(list(node.client.logs(instance))))

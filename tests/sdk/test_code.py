@@ -213,6 +213,21 @@ def test_an_incompatible_change_is_reported_loses_nothing_and_is_rolled_back(nod
         assert check.wait() == 0
 
 
+def test_the_command_check_is_strict_unless_told_otherwise(node, client, tmp_path):
+    (program := tmp_path / "app.py").write_text(
+        "import clusterd, pydantic\nworker = clusterd.Worker()\n"
+        "class Order(pydantic.BaseModel):\n    amount: int = 0\n"
+        "@worker.task\ndef renamed(order: Order): pass\n"
+    )
+    with command(node, "-m", "clusterd", "register", program) as register:
+        assert register.wait() == 0
+    instance = client.start("Renamed", {"order": {"cents": 900}}, delay=3600)
+    for options, status in ([], 1), (["--strict"], 1), (["--no-strict"], 0):
+        with command(node, "-m", "clusterd", "check", *options, program) as check:
+            assert check.wait() == status
+    client.terminate(instance)
+
+
 def test_register_lets_a_worker_run_with_the_role_work(node, client, tmp_path):
     (tmp_path / "app.py").write_text(PROGRAM.replace("broken", "limited"))
     with command(node, "-m", "clusterd", "register", tmp_path / "app.py") as register:

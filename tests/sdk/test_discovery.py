@@ -1,5 +1,6 @@
 """Where the SDK looks for a local node, and for the program of one."""
 
+import contextlib
 import json
 import os
 import pickle
@@ -28,14 +29,14 @@ def test_the_service_is_used_when_nothing_else_is_given(tmp_path, monkeypatch, c
         clusterd.Client(data_dir="elsewhere").workers()
     assert not caplog.text
     (tmp_path / "clusterd-data").mkdir()
-    assert clusterd.Client().transport.node.url == "http://service.invalid"
-    assert f"using the node in {tmp_path / 'service'}" in caplog.text
+    with pytest.raises(clusterd.Error, match="clusterd-data.*start a node there"):
+        clusterd.Client().transport
     (tmp_path / "clusterd-data").rmdir()
     write_node("clusterd-data", "http://local.invalid")
     assert clusterd.Client().transport.node.url == "http://local.invalid"
 
 
-def test_an_address_for_clusterctl_is_not_ignored_silently(tmp_path, monkeypatch, caplog):
+def test_an_address_for_clusterctl_must_be_that_of_the_local_node(tmp_path, monkeypatch, caplog):
     for name, text in {"http-endpoint": "http://local.invalid", "token": "secret"}.items():
         (tmp_path / name).write_text(text)
     monkeypatch.setenv("CLUSTERD_DATA_DIR", str(tmp_path))
@@ -45,8 +46,17 @@ def test_an_address_for_clusterctl_is_not_ignored_silently(tmp_path, monkeypatch
         clusterd.Client(**options)
     assert not caplog.text
     monkeypatch.delenv("CLUSTERD_URL")
-    clusterd.Client()
-    assert "CLUSTERD_ADDRESS is ignored" in caplog.text
+    for endpoint, address, is_own in [
+        ("127.0.0.1:9170", "other.invalid:9170", False), ("127.0.0.1:9170", "127.0.0.1:9171", False),
+        ("127.0.0.1:9170", f"{tmp_path}/other/clusterd.sock", False), ("0.0.0.0:9170", "192.0.2.1:9170", False),
+        ("127.0.0.1:9170", "other.invalid:9170,localhost:9170", True), ("0.0.0.0:9170", "127.0.0.1:9170", True),
+        ("127.0.0.1:9170", f"{tmp_path}/clusterd.sock", True),
+    ]:
+        (tmp_path / "endpoint").write_text(endpoint)
+        monkeypatch.setenv("CLUSTERD_ADDRESS", address)
+        client = clusterd.Client()
+        with contextlib.nullcontext() if is_own else pytest.raises(clusterd.Error, match="set CLUSTERD_URL to"):
+            assert client.transport.node.url == "http://local.invalid"
 
 
 def test_a_context_applies_only_when_it_is_named(tmp_path, monkeypatch, caplog):

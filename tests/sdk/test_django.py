@@ -297,12 +297,13 @@ def test_a_task_keeps_the_name_that_celery_gave_it():
     assert (double.name, double.cluster_name, note.name) == ("my.double-it", "My_DoubleIt", f"{__name__}.note")
 
 
-def test_a_refused_start_does_not_take_later_ones_with_it(caplog):
-    with Simulation(eager=True), transaction.atomic():
+def test_a_refused_start_raises_after_the_later_ones(caplog):
+    with Simulation(eager=True), pytest.raises(clusterd.APIError), transaction.atomic():
         note.apply_async([1], task_id="same")
         note.apply_async([2], task_id="same")
         note.delay(3)
-    assert [args for args, _ in seen] == [(1,), (3,)] and "refused after the commit" in caplog.text
+        transaction.on_commit(lambda: note(4))
+    assert [args for args, _ in seen] == [(1,), (3,), (4,)] and "refused after the commit" in caplog.text
 
 
 def test_a_test_does_not_use_the_address_in_the_settings(node):

@@ -1,7 +1,6 @@
 """A worker releases Django's database connections around each attempt, except those of a test's transaction."""
 
 import asyncio
-import contextlib
 
 import clusterd
 import pytest
@@ -97,7 +96,8 @@ def test_an_async_step_does_not_close_the_connection_of_another(client):
 
 
 def test_a_transaction_that_an_attempt_leaves_open_ends(client):
-    Simulation(worker).run(leave_open)
+    with pytest.raises(clusterd.WorkflowError, match="left a transaction open"):
+        Simulation(worker).run(leave_open)
     assert not is_open(used[-1])
     Simulation(worker).run(query, "kept")
     assert not connections["kept"].in_atomic_block
@@ -111,12 +111,11 @@ def test_the_transaction_of_a_test_stays(client):
 
 @pytest.mark.parametrize("fails", [False, True])
 @pytest.mark.parametrize("is_async", [False, True])
-def test_a_raw_transaction_is_rolled_back_with_a_warning(client, is_async, fails):
+def test_a_raw_transaction_is_rolled_back_and_fails_the_attempt(client, is_async, fails):
     instance = client.start(begin_async if is_async else begin, fails)
-    with pytest.raises(clusterd.WorkflowError, match="before the commit") if fails else contextlib.nullcontext():
+    with pytest.raises(clusterd.WorkflowError, match="before the commit" if fails else "left a transaction open"):
         client.wait(instance)
     assert not is_open(used[-1])
-    assert "left a transaction open" in str(list(client.logs(instance)))
 
 
 @pytest.mark.parametrize("vendor", ["mysql", "unknown"])

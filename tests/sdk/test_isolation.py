@@ -62,7 +62,7 @@ def test_a_function_that_blocks_outside_python_waits_alone(client, monkeypatch):
 
 def test_a_function_that_uses_a_client_is_told_so(node, client):
     async def awaits(ctx):
-        client.put("direct", "yes")
+        client.get("direct"), client.sql("SELECT 1")
         await clusterd.AsyncClient(data_dir=node.directory).put("awaited", "yes")
 
     with serving(worker_of(client, None, awaits, healthy)):
@@ -70,6 +70,43 @@ def test_a_function_that_uses_a_client_is_told_so(node, client):
             client.run(awaits, timeout=60 * SLOWNESS)
         assert client.run(healthy, timeout=60 * SLOWNESS) == 2 and client.get("awaited") is None
         until(lambda: "warning: the function uses a client" in logs(client, error.value.instance))
+
+
+def test_a_function_that_writes_through_a_client_waits_for_other_code(client):
+    async def writes(ctx):
+        with contextlib.suppress(Exception):
+            client.put("written", "directly")
+
+    async def corrected(ctx):
+        await ctx.run("put", lambda: client.put("written", "in a step"))
+
+    with serving(worker_of(client, "Writes", writes)):
+        instance = client.start("Writes")
+        assert f"writes through a client at {__file__}:" in reason(client, instance, "mismatch")
+    assert client.get("written") is None
+    with serving(worker_of(client, "Writes", corrected)):
+        client.retry(instance)
+        client.wait(instance, 60 * SLOWNESS)
+    assert client.get("written").version > 0
+
+
+def test_a_write_that_an_instance_has_passed_still_replays(client):
+    async def old(ctx):
+        await ctx.signal("go")
+
+    async def writes(ctx):
+        client.put("passed", "again")
+        await ctx.signal("go")
+
+    with serving(worker_of(client, "Passed", old)):
+        instance = client.start("Passed")
+        until(lambda: list(client.calls(instance)))
+    worker = worker_of(client, "Passed", writes)
+    assert ["writes through a client" in each.message for each in worker.check()] == [True]
+    assert client.get("passed") is None
+    with serving(worker):
+        client.signal(instance, "go")
+        client.wait(instance, 60 * SLOWNESS)
 
 
 def test_a_step_that_blocks_the_event_loop_is_named_and_others_go_on(client, monkeypatch):

@@ -289,3 +289,13 @@ def test_a_connection_of_another_library_is_refused_with_advice(module: str) -> 
     for index in range(3):
         with pytest.raises(clusterd.WorkflowError, match=f"psycopg.*{module}.Other"):
             Simulation(own).run(pay, index)
+
+
+def test_limit_by_needs_a_limit_and_a_parameter() -> None:
+    def sync(tenant: str) -> None:
+        pass
+
+    with pytest.raises(TypeError, match="limit_by of Sync needs `rate` or `concurrency`"):
+        clusterd.Worker().task(limit_by="tenant")(sync)
+    with pytest.raises(TypeError, match="one of its parameters, but is 'user.id'"):
+        clusterd.Worker().step(limit_by="user.id", concurrency=1)(sync)

@@ -11,6 +11,7 @@ from pathlib import Path
 from .errors import Error
 from .worker import Loaded, Worker
 
+NO_STRICT = "only warn if a field may have been renamed in a value that no worker has read"
 COMMANDS = {
     "register": "declare the program's workflows and steps, so that its workers need only the role work",
     "check": "replay all unfinished instances with the program's code; exit with 1 if one could not continue",
@@ -51,7 +52,8 @@ def main() -> int:
         command = commands.add_parser(name, help=purpose, description=purpose)
         command.add_argument("program", help="a file such as app.py, or a module such as shop.worker")
         if name == "check":
-            command.add_argument("--strict", action="store_true", help="also fail if a field may have been renamed")
+            command.add_argument("--no-strict", dest="strict", action="store_false", help=NO_STRICT)
+            command.add_argument("--strict", action="store_true", default=True, help=argparse.SUPPRESS)
     options = parser.parse_args()
     sys.argv = [options.program]
     try:

@@ -20,7 +20,7 @@ import types
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, Generator, Mapping, Union
 
-from . import directories, failures
+from . import directories, error_classes, failures
 from .attempt_context import UNCHANGED, keep_decimals_or_warn, separate
 from .client import Client, File, StrPath
 from .coding import has_encoded
@@ -214,7 +214,9 @@ def failure_of(error: BaseException, call: Call | None = None) -> dict[str, Any]
     final = any(isinstance(leaf, (NonRetryableError, NondeterminismError)) for leaf in leaves(error))
     delays = [leaf.after for leaf in leaves(error) if isinstance(leaf, RetryableError) and leaf.after is not None]
     after = {"retry_after_ms": math.ceil(max(delays) * 1000)} if delays else {}
-    return {**describe(error), "retry": not final, **after, **failures.members_of(error, scope)}
+    described = describe(error)
+    described["traceback"] += error_classes.line_for(error)
+    return {**described, "retry": not final, **after, **failures.members_of(error, scope)}
 
 
 def render(call_id: bytes, result: Result) -> bytes:

@@ -21,7 +21,7 @@ from .coding import Codec
 from .contexts import read_context
 from .errors import Error
 from .files import PART_BYTES, File
-from .local import default_directory, read_line
+from .local import default_directory, has_address, read_line
 from .logs import log
 from .middleware import Middleware, checked
 from .targets import Instance, Key, Signal
@@ -42,16 +42,19 @@ def _find_cluster(
         for variable in filter(environment.get, ("CLUSTERD_URL", "CLUSTERD_TOKEN")):
             log.warning("ignoring %s, because the context %s applies", variable, name)
     urls = urls or environment.get("CLUSTERD_URL")
-    if not urls and environment.get("CLUSTERD_ADDRESS"):
-        log.warning(
-            "CLUSTERD_ADDRESS is ignored, because it is not an HTTP address; using a node on this machine. "
-            "Set CLUSTERD_URL or CLUSTERD_CONTEXT to choose a cluster"
-        )
     token = token or environment.get("CLUSTERD_TOKEN")
     local = None
     if not (urls and token):
         directory = Path(data_dir or environment.get("CLUSTERD_DATA_DIR") or default_directory()).absolute()
         local = None if urls else directory
+        if local and (given := environment.get("CLUSTERD_ADDRESS")):
+            # A task has the socket of its node too, which clusterctl prefers.
+            named = [*given.split(","), environment.get("CLUSTERD_SOCKET", "")]
+            if not any(has_address(local, each.strip()) for each in named):
+                raise Error(
+                    f"CLUSTERD_ADDRESS is {given}, which is only for clusterctl, and is not the node in {local}; "
+                    "set CLUSTERD_URL to the HTTP address of that cluster, or unset CLUSTERD_ADDRESS"
+                )
         urls = urls or read_line(directory / "http-endpoint")
         token = token or read_line(directory / "token")
     addresses = [url.strip() for url in (urls.split(",") if isinstance(urls, str) else urls) if url.strip()]

@@ -108,6 +108,11 @@ class Definition:
         self.signature = inspect.Signature(found)
         self.is_open = any(each.kind is Parameter.VAR_KEYWORD for each in found)
         self.parameters = [each for each in found if each.kind not in (Parameter.VAR_KEYWORD, Parameter.VAR_POSITIONAL)]
+        if (limit_by := self.settings.get("limit_by")) is not None:
+            if not self.settings.keys() & {"concurrency", "rate"}:
+                raise TypeError(f"limit_by of {name} needs `rate` or `concurrency`")
+            if not self.is_open and limit_by not in self.signature.parameters:
+                raise TypeError(f"limit_by of {name} must be the name of one of its parameters, but is {limit_by!r}")
         # The number of arguments that fit without a check, which takes long.
         self._positional = len(found) if all(each.kind is Parameter.POSITIONAL_OR_KEYWORD for each in found) else None
 

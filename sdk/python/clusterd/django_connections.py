@@ -1,8 +1,8 @@
 """Releases Django's database connections around each attempt, as Django does around a request.
 
 It has an effect only in a program that has imported django.db. A connection that is already in an atomic block belongs
-to a test, and is left alone. A transaction that an attempt leaves open is rolled back, because the writes of later
-attempts would join it and never commit. One that the driver does not report stays, because it may be the caller's.
+to a test, and is left alone. A transaction that an attempt leaves open is rolled back and fails the attempt, because
+later attempts would join it and never commit. One that the driver does not report stays: it may be the caller's.
 """
 
 from __future__ import annotations
@@ -25,22 +25,18 @@ def _is_in_use() -> bool:
 
 
 @contextlib.contextmanager
-def keeping_callbacks(raw: object) -> Iterator[None]:
-    """Surrounds work that the driver's connection then commits, even if Django has marked its block for rollback.
-
-    Django would drop the on_commit callbacks of such a block, so this clears a mark that the work has set.
-    """
+def obeying_rollback(raw: object) -> Iterator[None]:
+    """Surrounds work that the driver's connection then commits. Raises if Django would have rolled that work back."""
     wrappers = sys.modules["django.db"].connections.all() if _is_in_use() else ()
     before = [(each, each.needs_rollback, len(each.run_on_commit)) for each in wrappers if each.connection is raw]
     yield
     for connection, was_marked, callbacks in before:
         if connection.needs_rollback and not was_marked:
-            connection.needs_rollback = False
-            warn(
-                "transact commits a block that Django has marked for rollback, after a caught error or set_rollback; "
-                "to undo writes, raise an exception or put them in their own transaction.atomic()"
+            raise Error(
+                "the transaction was rolled back, because Django has marked it for rollback, after a caught error or "
+                "set_rollback; to undo only some writes, put them in their own transaction.atomic()"
             )
-        elif connection.needs_rollback and len(connection.run_on_commit) > callbacks:
+        if connection.needs_rollback and len(connection.run_on_commit) > callbacks:
             raise Error(
                 "the transaction was rolled back, because Django would drop its on_commit callbacks; "
                 "call transact outside the atomic block that is marked for rollback"
@@ -69,31 +65,37 @@ def _keeps_savepoint(raw: Any) -> bool:
     return False
 
 
-def _end_transaction(connection: Any) -> None:
+def _end_transaction(connection: Any) -> bool:
+    """Returns whether it has rolled one back."""
     is_open = connection.settings_dict["AUTOCOMMIT"] and _is_in_transaction(connection.connection)
     if is_open or connection.in_atomic_block:
-        warn(f"the step left a transaction open in the database {connection.alias!r}, so its writes are rolled back")
         with contextlib.suppress(Exception):  # Django never closes an SQLite database that is in memory.
             connection.connection.rollback()
-        connection.close()
-    elif is_open is None and connection.vendor == "mysql" and _keeps_savepoint(connection.connection):
+        with contextlib.suppress(Exception):
+            connection.close()
+        return True
+    if is_open is None and connection.vendor == "mysql" and _keeps_savepoint(connection.connection):
         warn(
             f"the database {connection.alias!r} is still in a transaction after the step, "
             "whose writes are lost unless that commits before the connection closes"
         )
+    return False
 
 
-def _release(kept: Container[str] | None = None) -> set[str]:
-    """`kept` is None before an attempt. Returns the aliases of the connections that are in the caller's transaction."""
-    connections, untouched = sys.modules["django.db"].connections, set()
+def _release(kept: Container[str] | None = None, failed: bool = False) -> set[str]:
+    """`kept` is None before an attempt. Returns the aliases of the connections that are in the caller's transaction.
+
+    Raises Error if it rolls back the writes of an attempt that has not `failed` by itself.
+    """
+    connections, untouched, left_open = sys.modules["django.db"].connections, set(), []
     for connection in connections.all():
         is_callers = kept is None or connection.alias in kept
         if connection.in_atomic_block and is_callers:
             untouched.add(connection.alias)
             continue
         try:
-            if not is_callers:
-                _end_transaction(connection)
+            if not is_callers and _end_transaction(connection):
+                left_open.append(connection.alias)
             if not connection.in_atomic_block:
                 connection.close_if_unusable_or_obsolete()
             if kept is None and connection.settings_dict["AUTOCOMMIT"] and _is_in_transaction(connection.connection):
@@ -103,6 +105,11 @@ def _release(kept: Container[str] | None = None) -> set[str]:
             log.warning("cannot release a database connection: %s", error)
         if connection.in_atomic_block:  # The attempt has left it open, and the next one would take it for a test's.
             del connections[connection.alias]
+    if left_open and not failed:
+        raise Error(
+            f"the step left a transaction open in the database {left_open[0]!r}, so its writes were rolled back; "
+            "commit before the step returns, or use `with transaction.atomic():`"
+        )
     return untouched
 
 
@@ -110,11 +117,13 @@ def _release(kept: Container[str] | None = None) -> set[str]:
 def released() -> Iterator[None]:
     """For the connections of this thread."""
     kept = _release() if _is_in_use() else None
+    failed = True
     try:
         yield
+        failed = False
     finally:
         if kept is not None:
-            _release(kept)
+            _release(kept, failed)
 
 
 def releasing(function: Callable[[], Any]) -> Callable[[], Any]:
@@ -126,11 +135,13 @@ def releasing(function: Callable[[], Any]) -> Callable[[], Any]:
         asgiref = sys.modules["asgiref.sync"]
         release, thread = asgiref.sync_to_async(_release), _idle.pop() if _idle else asgiref.ThreadSensitiveContext()
         asgiref.SyncToAsync.thread_sensitive_context.set(thread)
-        kept = await release()
+        kept, failed = await release(), True
         try:
-            return await (function() if begun is None else begun)
+            output = await (function() if begun is None else begun)
+            failed = False
+            return output
         finally:
-            await release(kept)
+            await release(kept, failed)
             _idle.append(thread)
 
     def run() -> Any:

@@ -5,9 +5,11 @@ from __future__ import annotations
 import asyncio
 import datetime
 import traceback
-from typing import Any
+from typing import Any, TypeVar
 
 from .masking import mask
+
+E = TypeVar("E", bound="Error")
 
 MESSAGE_CHARACTERS = 4000
 TRACEBACK_CHARACTERS = 12000
@@ -18,7 +20,7 @@ class Error(Exception):
     """Base class of the errors that the client raises."""
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return _restore, (type(self), self.args), self.__dict__
+        return restore, (type(self), self.args), self.__dict__
 
 
 class Blocked(Exception):
@@ -29,7 +31,7 @@ class Blocked(Exception):
         self.reason = reason
 
 
-def _restore(kind: type[Error], args: tuple[Any, ...]) -> Error:
+def restore(kind: type[E], args: tuple[Any, ...]) -> E:
     error = kind.__new__(kind)
     error.args = args
     return error
@@ -87,6 +89,8 @@ class StepError(Error):
     `type`, `message` and `traceback` describe the exception of the last attempt. `step` is the name of the step.
     `cause` is "error", "timeout", "type", "limit", "not_found" or "cancelled", and is the `type` if nothing raised.
     `details` is the exception's attribute of that name, or None. `__cause__` is a StepError for the exception's cause.
+
+    If the step has raised a NonRetryableError, this is also an instance of that error's class, without its attributes.
     """
 
     def __init__(

@@ -13,8 +13,6 @@ import contextvars
 import decimal
 import functools
 import hashlib
-import sys
-import traceback
 import weakref
 from typing import Any, Callable, Iterator, Mapping, NamedTuple, Sequence
 
@@ -32,7 +30,7 @@ from .logs import Log, current_log
 from .loop import HANDLED, Loop, Task, handling, nondeterminism, note_handling
 from .messages import checked_message
 from .middleware import around_workflow
-from .mismatches import label, line_of, waiting_line
+from .mismatches import CLIENT_WRITE, calling_line, label, waiting_line
 from .operations import Operation, Wait, encode_command
 from .records import ATOMS
 from .requests import Request
@@ -520,6 +518,16 @@ class Execution:
         if running_loop() is not self.loop and (not self.ended or running_call.get()):
             raise nondeterminism("ctx can be used only by the workflow function itself, not inside a step")
 
+    def note_request(self, writes: bool) -> None:
+        """A write among the answered outcomes is sent: release 0.10 has done so, and its instances must replay."""
+        if writes and (self.ended or self.seq > self.after or self.refuses_losses):
+            blocked = Blocked("mismatch", CLIENT_WRITE.format(calling_line()))
+            if not self.ended:
+                self._blocked = blocked
+                self._halt()
+            raise NondeterminismError(str(blocked))
+        self.warn("the function uses a client, so every replay repeats the request; do this inside ctx.run")
+
     def start_timer(self, seconds: float) -> Operation[Any]:
         return self.issue("sleep", "sleep", {"ms": milliseconds(seconds)})
 
@@ -657,8 +665,7 @@ class Execution:
     # Messages
 
     def _differ(self, recorded: Entry, instead: str) -> None:
-        line = line_of(reversed([frame for frame, _ in traceback.walk_stack(sys._getframe())]))
-        self._blocked = self._mismatch(recorded, f"{instead} at {line}")
+        self._blocked = self._mismatch(recorded, f"{instead} at {calling_line()}")
         self._halt()
 
     def _mismatch(self, recorded: Entry | None, instead: str) -> Blocked:

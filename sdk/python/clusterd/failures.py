@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 from typing import TYPE_CHECKING, Any, Mapping
 
+from . import error_classes
 from .errors import RequestError, SignalTimeout, StepError, WorkflowError, message_of, storable
 from .json_text import encode_value
 from .logs import warn
@@ -90,7 +91,10 @@ def step_error(step: str, failure: Mapping[str, Any], scope: Scope | None) -> St
     details, cause = failure.get("details"), failure.get("cause", "error")
     with contextlib.suppress(Exception):  # Their class is gone. The error matters more.
         details = from_json(details) if scope is None else from_tagged(details, scope)
-    error = StepError(step, failure.get("type") or cause, failure["message"], failure.get("traceback"), cause, details)
+    traceback, classes = error_classes.split(failure.get("traceback") or "")
+    error = StepError(step, failure.get("type") or cause, failure["message"], traceback, cause, details)
+    if classes:
+        error = error_classes.with_classes(error, classes)
     if failure.get("caused_by"):
         error.__cause__ = step_error(step, failure["caused_by"], scope)
     return error

@@ -8,7 +8,6 @@ import socket
 from pathlib import Path
 
 from .errors import Error
-from .logs import log
 
 SERVICE_DIRECTORY = Path("/var/lib/clusterd")
 SOCKET_PATH_BYTES = 100
@@ -27,15 +26,26 @@ def _project_directory() -> Path | None:
 
 def default_directory() -> Path:
     """Returns the project's data directory, or else that of the service."""
-    local = Path("clusterd-data").absolute()
-    project = _project_directory()
-    if os.path.exists(local / "http-endpoint") or not os.path.exists(SERVICE_DIRECTORY / "http-endpoint"):
-        return project or local
-    if project and project != local and _is_running(project):
-        return project
-    if project:
-        log.warning("no node is running in %s; using the node in %s", project, SERVICE_DIRECTORY)
-    return SERVICE_DIRECTORY
+    has_service = os.path.exists(SERVICE_DIRECTORY / "http-endpoint")
+    return _project_directory() or (SERVICE_DIRECTORY if has_service else Path("clusterd-data").absolute())
+
+
+def _is_own_host(host: str) -> bool:
+    with contextlib.suppress(OSError), socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET) as probe:
+        probe.bind((host.strip("[]"), 0))
+        return True
+    return False
+
+
+def has_address(directory: Path, address: str) -> bool:
+    """Whether this address for clusterctl leads to the node in the directory."""
+    if "/" in address:
+        return os.path.realpath(address) == os.path.realpath(directory / "clusterd.sock")
+    with contextlib.suppress(Error):
+        own_host, _, own_port = read_line(directory / "endpoint").rpartition(":")
+        host, _, port = address.replace("localhost:", "127.0.0.1:").rpartition(":")
+        return port == own_port and (host == own_host or (own_host in ("0.0.0.0", "[::]") and _is_own_host(host)))
+    return False
 
 
 def read_line(path: Path) -> str:

@@ -26,6 +26,7 @@ T = TypeVar("T")
 DROP_ROUNDS = 20
 CONTEXT_DEPTH = 20
 PRUNE_AT_LEAST = 16
+READING_POSTS = ("/v1/sql", "/v1/finished/")
 HANDLED = "_clusterd_handled"
 
 _ends = itertools.count()
@@ -33,6 +34,12 @@ _ends = itertools.count()
 
 def in_workflow() -> bool:
     return isinstance(asyncio_private.running_loop(), Loop)
+
+
+def note_request(method: str, path: str) -> None:
+    """Precedes each request of a client. Raises NondeterminismError if a workflow function must not send it."""
+    if isinstance(loop := asyncio_private.running_loop(), Loop):
+        loop.owner.note_request(method not in ("GET", "HEAD") and not path.startswith(READING_POSTS))
 
 
 def nondeterminism(message: str) -> NondeterminismError:
@@ -181,7 +188,10 @@ async def _close(generator: Any) -> None:
         await generator.aclose()
 
 
-class Timers(Protocol):
+class Owner(Protocol):
+    def note_request(self, writes: bool) -> None:
+        ...
+
     def start_timer(self, seconds: float) -> asyncio.Future[Any]:
         ...
 
@@ -195,12 +205,12 @@ class Loop(BareLoop):
     add_reader = add_writer = add_signal_handler = _not_durable("files or signals")
     subprocess_exec = subprocess_shell = _not_durable("child processes")
 
-    def __init__(self, timers: Timers, seed: int) -> None:
+    def __init__(self, owner: Owner, seed: int) -> None:
         super().__init__()
         self.seconds = 0.0
         self.ages = itertools.count(seed + 1)
         self.error: BaseException | None = None  # The first that a callback has raised.
-        self._timers = timers
+        self.owner = owner
         self._tasks: dict[asyncio.Task[Any], None] = {}
         self._failed: list[asyncio.Task[Any]] = []
         self._failures: list[asyncio.Future[Any]] = []  # The operations and tasks whose errors may be unseen.
@@ -265,7 +275,7 @@ class Loop(BareLoop):
         context = contextvars.copy_context() if context is None else context
         handle = Handle(callback, args, context, self.seconds + delay)
         if delay != math.inf:
-            timer = self._timers.start_timer(max(delay, 0))
+            timer = self.owner.start_timer(max(delay, 0))
             timer.add_done_callback(lambda _: None if timer.cancelled() else self._ready.appendleft(handle))
             handle.on_cancel = lambda _: timer.cancel()
         return handle

@@ -3,15 +3,24 @@
 from __future__ import annotations
 
 import asyncio
+import sys
+import traceback
 from typing import Any, Iterable, Mapping
+
+CLIENT_WRITE = ("the function writes through a client at {}, which every replay would repeat, so the request was not "
+                "sent; move it into ctx.run, or use ctx.start or ctx.send")
 
 
 def line_of(frames: Iterable[Any]) -> str:
     """Names the innermost frame that belongs to the user's code."""
     for frame in reversed(list(frames)):
-        if frame.f_globals.get("__package__") not in (__package__, "asyncio", "contextlib"):
+        if str(frame.f_globals.get("__package__")).partition(".")[0] not in (__package__, "asyncio", "contextlib"):
             return f"{frame.f_code.co_filename}:{frame.f_lineno}"
     return "an unknown line"
+
+
+def calling_line() -> str:
+    return line_of(reversed([frame for frame, _ in traceback.walk_stack(sys._getframe())]))
 
 
 def label(operation: Mapping[str, Any]) -> str:

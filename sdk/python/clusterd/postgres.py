@@ -16,17 +16,18 @@ import threading
 import urllib.parse
 import uuid
 import weakref
-from typing import Any, Awaitable, Callable, ContextManager, Generic, Iterator, Protocol, TypeVar, cast
+from typing import Any, Awaitable, Callable, ContextManager, Generic, Iterator, Protocol, Sequence, TypeVar, cast
 
 from . import sqlalchemy_sessions as sessions
 from .calls import Call, current_call
 from .client import Client
 from .clients.base import as_text, once, pass_on_warning
 from .coding import Codec, Coder
-from .django_connections import keeping_callbacks
+from .django_connections import obeying_rollback
 from .errors import APIError, Error, NonRetryableError, is_absent
 from .json_text import encode, encode_value, parse_json
 from .logs import log
+from .middleware import Middleware, around_client, checked
 from .roundtrip import to_checked_tags
 from .sqlalchemy_sessions import SessionConnection
 from .targets import Instance, Key
@@ -52,9 +53,10 @@ REFUSALS = {
 }
 
 LOCK_TABLES = "PERFORM pg_advisory_xact_lock(hashtext('clusterd_outbox'));"
-JOB_COLUMN = """IF NOT EXISTS (SELECT FROM pg_attribute
-    WHERE attrelid = 'clusterd_outbox'::regclass AND attname = 'job')
-THEN ALTER TABLE clusterd_outbox ADD COLUMN job text; END IF;"""
+ADD_COLUMN = """IF NOT EXISTS (SELECT FROM pg_attribute
+    WHERE attrelid = 'clusterd_outbox'::regclass AND attname = '{0}')
+THEN ALTER TABLE clusterd_outbox ADD COLUMN {0} text; END IF;"""
+JOB_COLUMN = ADD_COLUMN.format("job")
 TABLES = f"""DO $$ BEGIN
 {LOCK_TABLES}
 CREATE TABLE IF NOT EXISTS clusterd_step (
@@ -72,6 +74,7 @@ IF to_regclass('clusterd_outbox_open') IS NULL THEN
     CREATE INDEX clusterd_outbox_target ON clusterd_outbox (target, id);
 END IF;
 {JOB_COLUMN}
+{ADD_COLUMN.format("traceparent")}
 END $$"""
 # The commit must wait for the disk, and its warning about replication must reach the client.
 DURABLE = """set_config('client_min_messages', 'warning', true),
@@ -86,6 +89,8 @@ BEGIN_STEP = """INSERT INTO clusterd_step AS s (workflow, step, key, lineage, in
 END_STEP = f"""UPDATE clusterd_step SET result = %s WHERE (workflow, step, key) = (%s, %s, %s)
     AND pg_current_xact_id()::text = %s AND result IS DISTINCT FROM '' RETURNING {DURABLE}"""
 ADD_ROW = "INSERT INTO clusterd_outbox (path, body) VALUES (%s, %s)"
+# A table that release 0.10 has made lacks this column until `create_tables` runs, so nothing else may depend on it.
+ADD_TRACED_ROW = "INSERT INTO clusterd_outbox (path, body, traceparent) VALUES (%s, %s, %s)"
 # Rows with an error are tried again in turn, and have their own limit, so that they cannot crowd out new rows.
 OPEN_ROWS = """WITH open AS NOT MATERIALIZED (SELECT * FROM clusterd_outbox WHERE state IN ('pending', 'sending'))
     (SELECT id, path FROM open WHERE error IS NULL ORDER BY id LIMIT 100) UNION ALL
@@ -104,7 +109,7 @@ IDLE_LIMIT = "set_config('idle_in_transaction_session_timeout', '2min', true)"
 # the row itself, unless it committed late. Once a row beyond the horizon is sent, it cannot be sent again in order.
 NEWER_ROW = """SELECT max(id) FROM clusterd_outbox WHERE target = o.target AND id > coalesce(o.horizon, o.id)
     AND state IN ('sending', 'delivered', 'unknown')"""
-LOCK_ROW = f"""SELECT path, body, idempotency_key::text, marker, error,
+LOCK_ROW = f"""SELECT path, body, idempotency_key::text, marker, error, to_jsonb(o) ->> 'traceparent' AS traceparent,
     CASE WHEN horizon IS NOT NULL THEN ({NEWER_ROW}) END AS newer, {IDLE_LIMIT}
     FROM clusterd_outbox o WHERE id = %s AND state = 'sending' FOR UPDATE"""
 END_ROW = f"""UPDATE clusterd_outbox o SET state = %s, error = %s, instance = %s, updated_at = now(),
@@ -119,7 +124,7 @@ STAMP_JOB_ROWS = "UPDATE clusterd_outbox SET receipt = %s, job = %s WHERE id = A
 LOST = """the cluster has been restored to a time before %d rows of clusterd_outbox were delivered.
 Their workflows will run again, and a transact without a key will commit again. To send them again:
     UPDATE clusterd_outbox SET state = 'pending' WHERE state = 'lost'"""
-UNDELIVERED = "SELECT count(*) FROM clusterd_outbox WHERE state IN ('lost', 'unknown')"
+UNDELIVERED = "SELECT count(*) FROM clusterd_outbox WHERE state IN ('refused', 'lost', 'unknown')"
 LINEAGE = "SELECT value FROM meta WHERE key IN ('lineage_id', 'cluster_id') ORDER BY key DESC LIMIT 1"
 GONE = """SELECT value FROM json_each(?1) WHERE CASE WHEN value LIKE 'key:%'
     THEN NOT EXISTS (SELECT 1 FROM pi_instance i WHERE i.key = substr(value, 5))
@@ -223,7 +228,7 @@ class _Step:
         """Runs the transaction on a session or a plain connection."""
         session = sessions.session_of(given)
         connection = given if session is None else SessionConnection(session)
-        with _listening(connection, warnings), connection.transaction(), keeping_callbacks(connection):
+        with _listening(connection, warnings), connection.transaction(), obeying_rollback(connection):
             cursor = _cursor(connection)
             if self.setting:
                 cursor.execute(self.setting)
@@ -450,7 +455,7 @@ def _marker(client: Client, key: str) -> str:
 
 
 def _report_undelivered(connection: Any, client: Client, may_be_new: bool) -> None:
-    """Keeps the number of lost and unknown rows in a key, which the cluster lists as a problem.
+    """Keeps the number of refused, lost and unknown rows in a key, which the cluster lists as a problem.
 
     Counting reads the whole table, so it is skipped while no such row is known.
     """
@@ -490,26 +495,29 @@ def _deliver(connection: Any, client: Client, stop: threading.Event) -> bool:
         return False
     _check_receipts(connection, client, list(paths))  # The cluster may be lost before the second one.
     marker = _marker(client, uuid.uuid4().hex)
+    is_undelivered = False
     for number in paths:
         if stop.is_set():
             break
         state = ""
         _execute(connection, CLAIM_ROW, marker, _target(paths[number]), number)
         with connection.transaction():
-            for path, body, key, first, known, newer, _ in _cursor(connection).execute(LOCK_ROW, [number]).fetchall():
+            rows = _cursor(connection).execute(LOCK_ROW, [number]).fetchall()
+            for path, body, key, first, known, traceparent, newer, _ in rows:
                 error: str | None
                 if newer:
                     state, error, instance = "refused", f"the later row {newer} for its instance has been sent", None
                 elif first == marker or first == _marker(client, first.split()[0]) or _has_started(client, path):
-                    state, error, instance = _send(client, path, body, key)
+                    state, error, instance = _send(client, path, body, key, traceparent)
                 else:
                     state, instance = "unknown", None
                     error = "it may have been delivered, and the cluster no longer remembers"
                 if error and (state, error) != ("pending", known):
                     log.error("row %d of clusterd_outbox is %s: %s", number, state, error)
                 connection.execute(END_ROW, (state, error, instance, number))
-        if state == "unknown":
-            _report_undelivered(connection, client, True)
+        is_undelivered = is_undelivered or state in ("refused", "unknown")
+    if is_undelivered:
+        _report_undelivered(connection, client, True)
     _check_receipts(connection, client, list(paths))
     return True
 
@@ -537,11 +545,14 @@ def _has_started(client: Client, path: str) -> bool:
         return False
 
 
-def _send(client: Client, path: str, body: str, key: str) -> tuple[str, str | None, str | None]:
+def _send(
+    client: Client, path: str, body: str, key: str, traceparent: str | None
+) -> tuple[str, str | None, str | None]:
     """Returns the row's state, error and instance."""
     try:
         sealed = client._coder.seal_request(path, body.encode(), is_wrapped=True)
-        response = pass_on_warning(client.transport.write("POST", path, sealed, once(key)))
+        headers = {**once(key), **({"traceparent": traceparent} if traceparent else {})}
+        response = pass_on_warning(client.transport.write("POST", path, sealed, headers))
     except APIError as error:
         if error.code not in REFUSALS:
             raise
@@ -559,15 +570,20 @@ class _Executor(Protocol[R]):
 class _Recorder(Client):
     """Keeps the request that a client would send."""
 
-    def __init__(self, codec: Codec | None) -> None:
-        self.row, self._codec = ("", ""), codec
+    def __init__(self, codec: Codec | None, middleware: Sequence[Middleware]) -> None:
+        self.row: tuple[str, ...] = ()
+        self._codec, self._middleware = codec, middleware
 
     def _post(
         self, operation: str, name: str, path: str, body: bytes, idempotency_key: str | None, wait: float = 0.0
     ) -> Any:
         if idempotency_key is not None:
             raise TypeError("the outbox takes no idempotency_key, because each row has its own")
-        self.row = path, Coder(self._codec).seal_request(path, body).decode()  # The relay stores large values.
+        with around_client(self._middleware, operation, name) as headers:
+            for other in sorted(headers.keys() - {"traceparent", "tracestate"}):
+                raise TypeError(f"the outbox stores only a trace context, but a middleware has set the header {other}")
+            self.row = path, Coder(self._codec).seal_request(path, body).decode()  # The relay stores large values.
+            self.row += (headers["traceparent"],) if "traceparent" in headers else ()
         return {"id": 0}
 
 
@@ -577,22 +593,26 @@ class Outbox(Generic[T]):
     Args:
         connection: The session, connection or cursor of that transaction. If it is async, await each method.
         codec: Encrypts the values in the row, so that the relay needs no key.
+        middleware: As for a Client. The row keeps the trace context that it sets.
     """
 
-    def __init__(self, connection: _Executor[T], *, codec: Codec | None = None) -> None:
-        self._connection, self._codec = connection, codec
+    def __init__(
+        self, connection: _Executor[T], *, codec: Codec | None = None, middleware: Sequence[Middleware] = ()
+    ) -> None:
+        self._connection, self._codec, self._middleware = connection, codec, checked(middleware)
 
     def _write(self, send: Callable[[Any], object]) -> T:
-        send(recorder := _Recorder(self._codec))
+        send(recorder := _Recorder(self._codec, self._middleware))
+        statement = ADD_TRACED_ROW if len(recorder.row) > 2 else ADD_ROW
         if sessions.session_of(self._connection) is not None:
-            return cast(T, sessions.execute(self._connection, ADD_ROW, recorder.row))
+            return cast(T, sessions.execute(self._connection, statement, recorder.row))
         if sessions.is_connection(self._connection):
-            return self._connection.execute(*sessions.as_text(ADD_ROW, recorder.row))
+            return self._connection.execute(*sessions.as_text(statement, recorder.row))
         need = "Outbox needs a session, or a connection or cursor with the `execute` of psycopg"
         if _takes_other_statements(self._connection):
             raise TypeError(_unsuitable(need, self._connection))
         try:
-            return self._connection.execute(ADD_ROW, recorder.row)
+            return self._connection.execute(statement, recorder.row)
         except (TypeError, AttributeError) as error:
             raise TypeError(_unsuitable(need, self._connection)) from error
 

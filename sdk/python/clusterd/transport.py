@@ -27,8 +27,8 @@ from .contexts import Trust
 from .errors import APIError, UnavailableError, UnavailableInTime
 from .json_text import parse_json
 from .local import current_url
-from .logs import Public, log, warn
-from .loop import in_workflow
+from .logs import Public, log
+from .loop import note_request
 from .monitor import INTERVAL_SECONDS, Monitor
 
 T = TypeVar("T")
@@ -415,9 +415,8 @@ class Transport:
         if self.node is failed and time.monotonic() >= failed.keep_until:
             self.node = self._nodes[(self._nodes.index(failed) + 1) % len(self._nodes)]
 
-    def _note_use(self) -> None:
-        if in_workflow():
-            warn("the function uses a client, so every replay repeats the request; do this inside ctx.run")
+    def _note_use(self, method: str, path: str) -> None:
+        note_request(method, path)
         self.notice_fork()
         if not self._follows:
             return
@@ -471,7 +470,7 @@ class Transport:
 
     def identify(self, node: Node, timeout: float) -> str:
         """Returns the id of a node at this address, or "" if a proxy removes that header."""
-        self._note_use()
+        self._note_use("GET", "/v1/health")
         self.monitor(node)
         with self._attempt(node, "GET", "/v1/health", None, None, timeout, any_status=True) as response:
             identity = response.getheader(NODE_HEADER, "")
@@ -488,7 +487,7 @@ class Transport:
         timeout: float = RESPONSE_SECONDS, end: float = math.inf,
     ) -> ContextManager[Response]:
         """Makes one attempt, and yields a successful response. `timeout` and `end` are as for Connection.request."""
-        self._note_use()
+        self._note_use(method, path)
         self.monitor(node)
         return self._attempt(node, method, path, body, headers, timeout, end)
 

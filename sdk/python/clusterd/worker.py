@@ -302,15 +302,15 @@ class Worker:
 
     declare = register
 
-    def check(self, *, strict: bool = False) -> list[Mismatch]:
+    def check(self, *, strict: bool = True) -> list[Mismatch]:
         """Replays every unfinished instance of this worker's workflows, without effects. This needs the role `read`.
 
         For an unfinished task, or an instance that has not begun, it decodes the arguments. If a record in a value that
-        no worker has decoded yet would lose a member and get a default, it logs a warning. The cause may be a renamed
-        field, or a sender that has passed an unknown member.
+        no worker has decoded yet would lose a member and get a default, it returns that instance too. The cause may be
+        a renamed field, or a sender that has passed an unknown member.
 
         Args:
-            strict: Return those instances too, instead of warning.
+            strict: With False, it only logs a warning for those instances.
 
         Returns:
             The instances that this code could not continue, or would continue with a default in place of a recorded

@@ -12,7 +12,7 @@ import type { Source } from "./code/replayer.js";
 import type { Run } from "./code/run.js";
 import type { Coder } from "./coding.js";
 import { downloadDirectory, uploadDirectory, type DirectoryValue } from "./directories.js";
-import { ClusterdError, describe, NonRetryableError, RetryableError, type Description } from "./errors.js";
+import { classesLine, ClusterdError, describe, NonRetryableError, RetryableError, type Description } from "./errors.js";
 import { download, storeOf, upload, type FileOptions, type FileStore, type FileValue } from "./files.js";
 import { through, type Middleware } from "./middleware.js";
 import { openStream, Outbox, type Stream, type Uplink } from "./outbox.js";
@@ -88,6 +88,8 @@ export type Handler<Input = never> = (input: Input, call: Call) => unknown;
 export interface Failed extends Description {
   retry: boolean;
   timedOut?: boolean;
+  /** Set if an uncaught error has ended the attempt, whose function may go on. */
+  isUncaught?: boolean;
   retryAfterMs?: number;
   /** These two are for the middleware. */
   thrown?: unknown;
@@ -101,14 +103,24 @@ export function failed(message: string, retry: boolean, type = ""): Failed {
   return { type, message: sendableText(message, 4000), traceback: "", retry };
 }
 
+function failureOf(thrown: unknown): Failed {
+  const retryAfterMs = thrown instanceof RetryableError ? thrown.after : undefined;
+  return { ...describe(thrown), retry: !(thrown instanceof NonRetryableError), retryAfterMs, thrown };
+}
+
+/** The traceback that the cluster records. */
+export function recordedTraceback({ traceback, thrown }: Failed): string {
+  return traceback + classesLine(thrown);
+}
+
 /** The members of a result, as JSON without braces. */
 export function resultMembers(result: Result): string {
   if (typeof result === "string") return `"output":${result}`;
-  const { type, message, traceback, retry, timedOut, extras = "" } = result;
+  const { type, message, retry, timedOut, extras = "" } = result;
   const members = {
     error: message,
     type: type || undefined,
-    traceback: traceback || undefined,
+    traceback: recordedTraceback(result) || undefined,
     retry,
     timed_out: timedOut,
     retry_after_ms: result.retryAfterMs,
@@ -178,7 +190,7 @@ export class Attempt implements Call {
   #lastWarning = "";
   #began = false;
   #deadline = Infinity;
-  #expire?: () => void;
+  #settle?: (result: Result) => void;
   #function?: Promise<unknown>; // Settles when the function ends, even after its timeout.
   #timer?: NodeJS.Timeout;
   #temporary?: Promise<string>;
@@ -248,7 +260,26 @@ export class Attempt implements Call {
 
   /** Ends an attempt whose function will never go on. */
   giveUp(): void {
-    this.#expire?.();
+    this.#abort({
+      ...failed(`the attempt took longer than ${this.#timeoutMs} ms`, true, "TimeoutError"),
+      timedOut: true,
+    });
+  }
+
+  /** Fails the attempt for an error that nothing has caught. Returns false if it has ended already. */
+  failUncaught(error: unknown): boolean {
+    if (this.#ended || this.cancelled || !this.#settle) return false;
+    this.#abort({ ...failureOf(error), isUncaught: true });
+    return true;
+  }
+
+  /** The function goes on, because nothing but its signal can stop it. */
+  #abort(failure: Failed): void {
+    if (!this.#settle) return;
+    clearTimeout(this.#timer);
+    this.#deadline = 0;
+    this.#settle(failure);
+    this.cancel();
   }
 
   log = (...values: unknown[]) => {
@@ -355,8 +386,7 @@ export class Attempt implements Call {
     } catch (error) {
       output = Promise.reject(error);
     }
-    const result = this.#await(output, work);
-    return timeoutMs !== undefined && timeoutMs <= TIMER_MS_MAX ? this.#limit(result, timeoutMs) : result;
+    return this.#limit(this.#await(output, work), timeoutMs ?? Infinity);
   }
 
   async #await(output: unknown, work: Work): Promise<Result> {
@@ -364,8 +394,7 @@ export class Attempt implements Call {
       return this.#encode(await output, work);
     } catch (error) {
       this.#ended = true;
-      const retryAfterMs = error instanceof RetryableError ? error.after : undefined;
-      return { ...describe(error), retry: !(error instanceof NonRetryableError), retryAfterMs, thrown: error };
+      return failureOf(error);
     } finally {
       if (this.#temporary)
         await this.#temporary.then((path) => rm(path, { recursive: true, force: true })).catch(() => {});
@@ -385,16 +414,11 @@ export class Attempt implements Call {
     }
   }
 
-  /** After a timeout the function goes on, because nothing but its signal can stop it. */
+  /** Lets a timeout or an uncaught error end the attempt before its function ends. */
   #limit(result: Promise<Result>, timeoutMs: number): Promise<Result> {
     this.#function = result;
     return new Promise((settle) => {
-      this.#expire = () => {
-        clearTimeout(this.#timer);
-        this.#deadline = 0;
-        settle({ ...failed(`the attempt took longer than ${timeoutMs} ms`, true, "TimeoutError"), timedOut: true });
-        this.cancel();
-      };
+      this.#settle = settle;
       const report = () => {
         if (this.#ended) return;
         console.error(
@@ -402,11 +426,12 @@ export class Attempt implements Call {
         );
         this.onStuck?.();
       };
-      this.#timer = setTimeout(() => {
+      const expire = () => {
         if (this.#deadline === Infinity) return;
-        this.#expire!();
+        this.giveUp();
         setTimeout(report, LINGER_MS).unref();
-      }, timeoutMs);
+      };
+      if (timeoutMs <= TIMER_MS_MAX) this.#timer = setTimeout(expire, timeoutMs);
       void result.then((ended) => (clearTimeout(this.#timer), settle(ended)));
     });
   }
@@ -419,7 +444,7 @@ export class Slots {
   readonly #running = new Set<Attempt>();
   /** Called when a cancelled attempt gives up its slot. */
   onFreed?: () => void;
-  /** Whether an attempt has timed out, so that its function may never end. */
+  /** Whether an attempt was aborted, so that its function may never end. */
   hasTimedOut = false;
   /** Called with the reason when the process has to be replaced. The worker serves on if `drains` is false. */
   retire?: (reason: string, drains: boolean) => void;
@@ -497,17 +522,18 @@ export class Slots {
   }
 
   #leave(attempt: Attempt, result: Result): Result {
-    if (typeof result !== "string" && !attempt.cancelled)
+    if (typeof result !== "string" && (result.isUncaught || !attempt.cancelled))
       printDetail(
         `${attempt.process} failed in workflow ${attempt.instance}`,
         result.traceback || result.message,
         result.type,
       );
-    if (typeof result !== "string" && (result.timedOut || !attempt.cancelled)) this.onFailure?.(attempt, result);
+    if (typeof result !== "string" && (result.timedOut || result.isUncaught || !attempt.cancelled))
+      this.onFailure?.(attempt, result);
     const reason = limitReached(this.limits, ++this.#ended);
     if (reason) this.retire?.(reason, true);
     if (this.#awaited?.delete(attempt) && this.#awaited.size === 0) this.retire?.("a step is stuck", true);
-    if (typeof result !== "string" && result.timedOut) this.hasTimedOut = true;
+    if (typeof result !== "string" && (result.timedOut || result.isUncaught)) this.hasTimedOut = true;
     if (this.#running.delete(attempt) && attempt.cancelled) this.onFreed?.();
     this.#used--;
     this.admit();

@@ -69,7 +69,7 @@ export interface StepSettings extends RetryOptions {
   concurrency?: number;
   /** The most attempts that may start in a period, such as "10/s". */
   rate?: string;
-  /** The name of an argument. `concurrency` and `rate` then apply to each of its values separately. */
+  /** The name of an argument. `concurrency` and `rate` then apply to each of its values, and every call needs it. */
   limitBy?: string;
   /** The longest time that a call may wait for a worker. */
   startTimeoutMs?: number;

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { isAbsolute, join, resolve } from "node:path";
 import { ClusterdError } from "./errors.js";
-import { defaultDirectory, readLine } from "./local.js";
+import { defaultDirectory, hasAddress, readLine } from "./local.js";
 import type { Cluster } from "./transport.js";
 
 /** `ca` has the certificates to trust, if they are not the system's. */
@@ -40,10 +40,12 @@ export function findCluster(
   if (!urls || !token) {
     const directory = resolve(options.dataDir || environment.CLUSTERD_DATA_DIR || defaultDirectory());
     if (!urls) local = directory;
-    if (!urls && environment.CLUSTERD_ADDRESS)
-      warnOnce(
-        `CLUSTERD_ADDRESS is only for clusterctl, so this program uses the node in ${directory}; ` +
-          "set CLUSTERD_URL to the HTTP address of the cluster",
+    // A task has the socket of its node too, which `clusterctl` prefers.
+    const { CLUSTERD_ADDRESS: given, CLUSTERD_SOCKET: socket = "" } = environment;
+    if (!urls && given && ![...given.split(","), socket].some((one) => hasAddress(directory, one.trim())))
+      throw new ClusterdError(
+        `CLUSTERD_ADDRESS is ${given}, which is only for clusterctl, and is not the node in ${directory}; ` +
+          "set CLUSTERD_URL to the HTTP address of that cluster, or unset CLUSTERD_ADDRESS",
       );
     urls ||= readLine(directory, "http-endpoint");
     token ||= readLine(directory, "token");

@@ -11,10 +11,12 @@ const RETRY_AFTER_MS = 3650 * 86_400_000;
 const CAUSES_MAX = 8;
 const STACKS_MAX = 32;
 const CAUSE_CHARACTERS = 1000;
+const CLASSES_LABEL = "\nNot retried, as an instance of: ";
 const INHERITED_NAMES = /^(|Type|Range|Syntax|Reference|Eval|URI|Aggregate|NonRetryable|Retryable)Error$/;
 
 /** While a workflow function runs, `now` increases with each of its operations. Otherwise it is 0. */
 export const errorClock = { now: 0 };
+const originalClasses = new WeakMap<object, string[]>();
 const createdAt = new WeakMap<object, number>();
 
 /** Base class of the errors that the client throws. */
@@ -95,6 +97,25 @@ export class NonRetryableError extends Error {
     if (options?.details !== undefined) this.details = options.details;
     if (errorClock.now) createdAt.set(this, errorClock.now);
   }
+
+  /** A StepError also counts as an instance of the classes of its step's NonRetryableError. They match by name. */
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    const names = originalClasses.get(value as object);
+    if (names && (this === NonRetryableError || names.includes(this.name))) return true;
+    return Function.prototype[Symbol.hasInstance].call(this, value);
+  }
+}
+
+/**
+ * Returns what to append to the stack of a step's error, so that the function learns its classes. Clusters, codecs and
+ * both SDKs pass a stack on. A failure that release 0.10 has recorded lacks the line, so it replays as a plain StepError.
+ */
+export function classesLine(thrown: unknown): string {
+  if (!(thrown instanceof NonRetryableError)) return "";
+  const names = [];
+  for (let type = thrown.constructor; type.prototype instanceof NonRetryableError; type = Object.getPrototypeOf(type))
+    names.push(type.name);
+  return CLASSES_LABEL + [...names, "NonRetryableError"].join(" ");
 }
 
 /** Throw this in a step to say when its next attempt is due. It uses a retry, like any other error. */
@@ -155,7 +176,10 @@ export function extrasOf(sent: Partial<SentCause>, read = unpack): Pick<Cause, "
   };
 }
 
-/** Thrown in a workflow function when a step has used up its retries, or a child has no result. */
+/**
+ * Thrown in a workflow function when a step has used up its retries, or a child has no result.
+ * If the step has thrown a NonRetryableError, `instanceof` also holds for that error's class, whose members it lacks.
+ */
 export class StepError extends ClusterdError {
   /** The original stack with its causes, or "" if there is none. */
   declare readonly traceback: string;
@@ -178,6 +202,15 @@ export class StepError extends ClusterdError {
     super(message);
     checkCall("new", "StepError", arguments);
     Object.assign(this, more);
+    const at = traceback.lastIndexOf(CLASSES_LABEL);
+    if (at >= 0 && at === traceback.lastIndexOf("\n")) {
+      const names = traceback.slice(at + CLASSES_LABEL.length).split(" ");
+      originalClasses.set(
+        this,
+        names.map((name) => name.slice(name.lastIndexOf(".") + 1)),
+      ); // Python adds the module.
+      traceback = traceback.slice(0, at);
+    }
     Object.defineProperty(this, "traceback", { value: traceback });
     this.stack = `StepError: ${this.summary}${traceback && `\nCaused by ${traceback}`}`;
   }

@@ -1,7 +1,8 @@
 // Finds a node on this machine through its data directory.
-import { closeSync, existsSync, openSync, readFileSync, statSync } from "node:fs";
+import { closeSync, existsSync, openSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { connect } from "node:net";
-import { dirname, join, resolve } from "node:path";
+import { hostname, networkInterfaces } from "node:os";
+import { basename, dirname, join, resolve } from "node:path";
 import { ClusterdError } from "./errors.js";
 
 const SERVICE_DIRECTORY = "/var/lib/clusterd";
@@ -26,21 +27,27 @@ function projectDirectory(): string | undefined {
   }
 }
 
-/** A constructor cannot wait for a connection, so this checks the process that holds the lock. */
-function seemsRunning(directory: string): boolean {
-  const isAlive = () => process.kill(Number(readLine(directory, "lock")), 0);
-  return existsSync(join(directory, "clusterd.sock")) && succeeds(isAlive);
-}
-
 /** Returns the project's data directory, or else that of the service. */
 export function defaultDirectory(): string {
-  const local = resolve("clusterd-data");
-  const project = projectDirectory();
-  if (existsSync(join(local, "http-endpoint")) || !existsSync(join(SERVICE_DIRECTORY, "http-endpoint")))
-    return project ?? local;
-  if (project && project !== local && seemsRunning(project)) return project;
-  if (project) console.warn(`clusterd: no node is running in ${project}; using the node in ${SERVICE_DIRECTORY}`);
-  return SERVICE_DIRECTORY;
+  const hasService = existsSync(join(SERVICE_DIRECTORY, "http-endpoint"));
+  return projectDirectory() ?? (hasService ? SERVICE_DIRECTORY : resolve("clusterd-data"));
+}
+
+function isOwnHost(host: string): boolean {
+  const own = Object.values(networkInterfaces()).flatMap((list = []) => list.map(({ address }) => address));
+  return [hostname(), ...own].includes(host.replace(/[[\]]/g, ""));
+}
+
+/** Whether this address for `clusterctl` leads to the node in the directory. */
+export function hasAddress(directory: string, address: string): boolean {
+  const split = (text: string) => /^(.*):(\d+)$/.exec(text)!.slice(1) as [string, string];
+  return succeeds(() => {
+    if (address.includes("/"))
+      return basename(address) === "clusterd.sock" && realpathSync(dirname(address)) === realpathSync(directory);
+    const [ownHost, ownPort] = split(readLine(directory, "endpoint"));
+    const [host, port] = split(address.replace("localhost:", "127.0.0.1:"));
+    return port === ownPort && (host === ownHost || (["0.0.0.0", "[::]"].includes(ownHost) && isOwnHost(host)));
+  });
 }
 
 export function readLine(directory: string, name: string): string {

@@ -8,6 +8,7 @@ import { Client } from "./client.js";
 import { Coder, type Codec } from "./coding.js";
 import type { Arguments, NoInference, Workflow } from "./definitions.js";
 import { ApiError, ClusterdError, isAbsent, NonRetryableError } from "./errors.js";
+import type { Middleware } from "./middleware.js";
 import { idempotency } from "./options.js";
 import type { InstanceId, SignalWithStartOptions, StartOptions } from "./options.js";
 import { beginIn, kindOf, queryableOf } from "./orms.js";
@@ -27,8 +28,10 @@ const ISOLATIONS = ["read committed", "repeatable read", "serializable"] as cons
 const REFUSALS = /^(invalid|type_mismatch|forbidden|not_found|(idempotency_)?conflict|already_exists|too_large)$/;
 
 const LOCK_TABLES = `PERFORM pg_advisory_xact_lock(hashtext('clusterd_outbox'));`;
-const JOB_COLUMN = `IF NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = 'clusterd_outbox'::regclass AND attname = 'job')
-THEN ALTER TABLE clusterd_outbox ADD COLUMN job text; END IF;`;
+const addColumn = (name: string) => `IF NOT EXISTS (SELECT FROM pg_attribute
+    WHERE attrelid = 'clusterd_outbox'::regclass AND attname = '${name}')
+THEN ALTER TABLE clusterd_outbox ADD COLUMN ${name} text; END IF;`;
+const JOB_COLUMN = addColumn("job");
 const TABLES = `DO $$ BEGIN
 ${LOCK_TABLES}
 CREATE TABLE IF NOT EXISTS clusterd_step (
@@ -46,6 +49,7 @@ IF to_regclass('clusterd_outbox_open') IS NULL THEN
     CREATE INDEX clusterd_outbox_target ON clusterd_outbox (target, id);
 END IF;
 ${JOB_COLUMN}
+${addColumn("traceparent")}
 END $$`;
 // The commit must wait for the disk, and its warning about replication must reach the client.
 const DURABLE = `set_config('client_min_messages', 'warning', true),
@@ -61,6 +65,9 @@ const END_STEP = `UPDATE clusterd_step SET result = $1 WHERE (workflow, step, ke
     AND pg_current_xact_id()::text = $5 AND result IS DISTINCT FROM '' RETURNING ${DURABLE}`;
 const CONFIRM_STEP = `UPDATE clusterd_step SET updated_at = now() WHERE (workflow, step, key) = ($1, $2, $3)
     RETURNING ${DURABLE}`;
+const ADD_ROW = `INSERT INTO clusterd_outbox (path, body) VALUES ($1, $2)`;
+// A table that release 0.10 has made lacks this column until `createTables` runs, so nothing else may depend on it.
+const ADD_TRACED_ROW = `INSERT INTO clusterd_outbox (path, body, traceparent) VALUES ($1, $2, $3)`;
 // Rows with an error are tried again in turn, and have their own limit, so that they cannot crowd out new rows.
 const OPEN_ROWS = `WITH open AS NOT MATERIALIZED (SELECT * FROM clusterd_outbox WHERE state IN ('pending', 'sending'))
     (SELECT id, path FROM open WHERE error IS NULL ORDER BY id LIMIT 100) UNION ALL
@@ -79,7 +86,7 @@ const IDLE_LIMIT = `set_config('idle_in_transaction_session_timeout', '2min', tr
 // the row itself, unless it committed late. Once a row beyond the horizon is sent, it cannot be sent again in order.
 const NEWER_ROW = `SELECT max(id) FROM clusterd_outbox WHERE target = o.target AND id > coalesce(o.horizon, o.id)
     AND state IN ('sending', 'delivered', 'unknown')`;
-const LOCK_ROW = `SELECT path, body, idempotency_key::text, marker, error,
+const LOCK_ROW = `SELECT path, body, idempotency_key::text, marker, error, to_jsonb(o) ->> 'traceparent' AS traceparent,
     CASE WHEN horizon IS NOT NULL THEN (${NEWER_ROW}) END AS newer, ${IDLE_LIMIT}
     FROM clusterd_outbox o WHERE id = $1 AND state = 'sending' FOR UPDATE`;
 const END_ROW = `UPDATE clusterd_outbox o SET state = $1, error = $2, instance = $3, updated_at = now(),
@@ -91,7 +98,7 @@ const STAMP_ROWS = `UPDATE clusterd_outbox SET receipt = $1 WHERE id = ANY($2)`;
 const LOSE_JOB_ROWS = `UPDATE clusterd_outbox SET state = 'lost' WHERE state = 'delivered' AND receipt < $1 AND job = $2
     RETURNING id`;
 const STAMP_JOB_ROWS = `UPDATE clusterd_outbox SET receipt = $1, job = $2 WHERE id = ANY($3)`;
-const UNDELIVERED = `SELECT count(*)::text AS count FROM clusterd_outbox WHERE state IN ('lost', 'unknown')`;
+const UNDELIVERED = `SELECT count(*)::text AS count FROM clusterd_outbox WHERE state IN ('refused', 'lost', 'unknown')`;
 const RESEND = `UPDATE clusterd_outbox SET state = 'pending' WHERE state = 'lost'`;
 const LINEAGE = `SELECT value FROM meta WHERE key IN ('lineage_id', 'cluster_id') ORDER BY key DESC LIMIT 1`;
 const GONE = `SELECT value FROM json_each(?1) WHERE CASE WHEN value LIKE 'key:%'
@@ -299,7 +306,7 @@ export class Database<C extends Connection = Connection> {
   }
 
   /**
-   * Keeps the number of lost and unknown rows in a key, which the cluster lists as a problem. Counting reads the whole
+   * Keeps the number of refused, lost and unknown rows in a key, which the cluster lists as a problem. Counting reads the whole
    * table, so it is skipped while no such row is known.
    */
   async #reportUndelivered(client: RelayClient, mayBeNew: boolean): Promise<void> {
@@ -343,6 +350,7 @@ export class Database<C extends Connection = Connection> {
     if (open.length === 0) return false;
     await this.#checkReceipts(client, open); // The cluster may be lost before the second one.
     const marker = await markerOf(client, randomUUID());
+    let isUndelivered = false;
     for (const { id, path } of open) {
       if (signal?.aborted) break;
       await this.#execute(CLAIM_ROW, marker, targetOf(path!), id);
@@ -359,8 +367,9 @@ export class Database<C extends Connection = Connection> {
         await connection.query(END_ROW, [state, error, instance, id]);
         return state;
       });
-      if (outcome === "unknown") await this.#reportUndelivered(client, true);
+      isUndelivered ||= outcome === "refused" || outcome === "unknown";
     }
+    if (isUndelivered) await this.#reportUndelivered(client, true);
     await this.#checkReceipts(client, open);
     return true;
   }
@@ -456,9 +465,10 @@ async function hasStarted(client: RelayClient, path: string): Promise<boolean> {
   });
 }
 
-async function send(client: RelayClient, { path = "", body, idempotency_key }: Row): Promise<Delivery> {
+async function send(client: RelayClient, { path = "", body, idempotency_key, traceparent }: Row): Promise<Delivery> {
   try {
-    const request = { method: "POST", path, body, headers: idempotency(idempotency_key), isWrapped: true };
+    const headers = { ...idempotency(idempotency_key), ...(traceparent && { traceparent }) };
+    const request = { method: "POST", path, body, headers, isWrapped: true };
     const { id, warning } = await client.transport.write<{ id?: number; warning?: string }>(request);
     if (warning) console.error(`warning: ${warning}`);
     return ["delivered", null, String(id ?? targetOf(path))];
@@ -476,14 +486,19 @@ async function send(client: RelayClient, { path = "", body, idempotency_key }: R
  * take the arguments of those of Client. Give an instance a `key` to find it later.
  */
 export class Outbox {
-  readonly #recorder = new Client({ urls: "outbox.invalid", token: "none" }); // It never connects.
+  readonly #recorder: Client; // It never connects.
 
   /**
    * @param transaction A transaction of Drizzle, Kysely or Prisma, or the connection of `pg` on which one has begun.
-   * @param options `codec` encrypts the values in the row, so that the relay needs no key.
+   * @param options `codec` encrypts the values in the row, so that the relay needs no key. `middleware` is as for a
+   * Client, and the row keeps the trace context that it sets.
    */
-  constructor(transaction: Queryable | OrmTransaction, options: { codec?: Codec } = {}) {
+  constructor(
+    transaction: Queryable | OrmTransaction,
+    options: { codec?: Codec; middleware?: readonly Middleware[] } = {},
+  ) {
     checkCall("new", "Outbox", arguments);
+    this.#recorder = new Client({ urls: "outbox.invalid", token: "none", middleware: options.middleware });
     const coder = new Coder(options.codec); // The relay stores large values.
     const connection = queryableOf(transaction);
     if (!connection)
@@ -493,10 +508,14 @@ export class Outbox {
       );
     if ("idleCount" in connection) throw new TypeError("an Outbox needs the connection of a transaction, not a pool");
     this.#recorder.transport.write = async <T>({ path, body, headers = {} }: Request) => {
-      if (Object.keys(headers).length > 0)
+      const other = Object.keys(headers).find((name) => name !== "traceparent" && name !== "tracestate");
+      if (other === "idempotency-key")
         throw new TypeError("the outbox takes no idempotencyKey, because each row has its own");
+      if (other)
+        throw new TypeError(`the outbox stores only a trace context, but a middleware has set the header ${other}`);
       if (coder.changes(body as string)) body = await coder.sealRequest(path, body as string);
-      await connection.query("INSERT INTO clusterd_outbox (path, body) VALUES ($1, $2)", [path, body]);
+      if (headers.traceparent) await connection.query(ADD_TRACED_ROW, [path, body, headers.traceparent]);
+      else await connection.query(ADD_ROW, [path, body]);
       return {} as T;
     };
   }

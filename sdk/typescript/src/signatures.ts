@@ -39,7 +39,7 @@ export const SIGNATURES = {
   new: {
     Client: [1, "urls", "token", "dataDir", "retryForMs", "tls", "middleware", "codec"],
     Worker: [1, "client", "concurrency", "cache", "middleware", "maxCalls", "maxMemory", "exitWhenStuck"],
-    TestCluster: [2, ...SIMULATION, "replay"], Database: 1, Outbox: [2, "codec"],
+    TestCluster: [2, ...SIMULATION, "replay"], Database: 1, Outbox: [2, "codec", "middleware"],
     ClusterdError: [2, "cause"], NonRetryableError: [2, "cause", "details"], CrashTestError: [2, "cause"],
     RetryableError: [2, "after", "cause", "details"], ApiError: 2, WorkflowError: 4, StepError: 6, RequestError: 3,
   },

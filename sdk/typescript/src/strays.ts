@@ -1,6 +1,6 @@
 // Keeps an error that a step or a workflow function leaves uncaught from ending the worker and its other calls. The errors
-// of other code are left to the runtime. No attempt fails for such an error: a callback has the scope of the attempt that
-// created its source, such as a pooled connection, and another attempt may be using that by now.
+// of other code are left to the runtime. A callback has the scope of the attempt that created its source, such as a timer
+// or a pooled connection. That attempt fails if it still runs, and otherwise its log gets a warning.
 import { inspect } from "node:util";
 import { scopes } from "./ambient.js";
 import { isInSlice, noteHandled, OWN_LISTENER, refusals, runningFunction, hasRejectionListener } from "./code/turns.js";
@@ -20,10 +20,11 @@ function report(error: unknown): boolean {
   const call = scope?.call;
   const player = refusals.get(error as object) ?? scope?.player ?? runningFunction();
   if (!call && !player) return false;
+  if (call?.failUncaught(error)) return true;
   const { type, message, traceback } = describe(error);
   const summary = call
     ? `nothing has caught an error of ${call.process}, or of other code that uses a connection or timer that it created; ` +
-      "no attempt fails for it"
+      "its attempt had already ended, so no attempt fails for it"
     : `nothing has caught an error of ${player!.workflow}`;
   const warning = `${summary}: ${traceback || message}`;
   printDetail(`warning: in workflow ${(call ?? player!).instance}, ${summary}`, traceback || message, type);

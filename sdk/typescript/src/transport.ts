@@ -3,7 +3,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { randomUUID } from "node:crypto";
 import type http from "node:http";
 import type https from "node:https";
-import { runningFunction } from "./code/turns.js";
+import { noteRequest } from "./code/turns.js";
 import type { Coder } from "./coding.js";
 import { ApiError, ClusterdError, TimeoutError, UnavailableError } from "./errors.js";
 import { Connections, type Response } from "./connections.js";
@@ -378,7 +378,7 @@ export class Transport {
 
   /** Makes one attempt, and returns a successful response. */
   async open(node: Node, request: Request, signal = interruption.getStore()): Promise<Response> {
-    runningFunction()?.warn("the function uses a Client outside ctx.run(), so every replay repeats the request");
+    noteRequest(request);
     this.#used = true;
     node.monitor?.noteUse();
     if (this.#nodes.length > 1 && !this.#denied && !this.#check) this.#scheduleCheck();
@@ -521,6 +521,7 @@ export class Transport {
 
   /** Sends a request that changes something. Its idempotency key makes it take effect once. */
   async write<T>(request: Request): Promise<T> {
+    noteRequest(request); // Sealing may take longer than the function's turn.
     let { body } = request;
     if (typeof body === "string" && !this.#test?.serve)
       body = await this.coder.sealRequest(request.path, body, request.isWrapped);

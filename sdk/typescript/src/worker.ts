@@ -97,6 +97,14 @@ function isBuild(): boolean {
   return Boolean(process.env.CLUSTERD_BUILD);
 }
 
+function checkLimitBy(name: string, { limitBy, concurrency, rate, parameters }: StepOptions): void {
+  if ((ofType("limitBy", limitBy, "string") ?? undefined) === undefined) return;
+  if ((concurrency ?? rate ?? undefined) === undefined)
+    throw new TypeError(`the option limitBy of ${name} needs rate or concurrency`);
+  if (parameters && !parameters.some((one) => one.name === limitBy))
+    throw new TypeError(`the option limitBy of ${name} must be the name of one of its parameters, but is "${limitBy}"`);
+}
+
 function declaredSettings(settings: StepSettings): object {
   const numbers = Object.entries(STEP_SETTINGS).map(([name, member]) => [
     member,
@@ -128,7 +136,7 @@ async function validateForStep(schema: Schema, args: unknown, call: Call): Promi
  * Serves calls, and sends their heartbeats automatically. When a node has started the program as a `pool`, the worker
  * uses standard input and output instead of the client.
  *
- * An error that a step or function leaves uncaught, as after a forgotten `await`, is a warning in the log. If a step blocks
+ * An error that a step leaves uncaught, as after a forgotten `await`, fails its attempt if that still runs. If a step blocks
  * the event loop, the worker names it and keeps its calls for a minute. A workflow function that does not yield for 10 s is
  * stopped, unless a debugger is enabled, in which case it keeps its calls for any time; a worker in a thread or without the inspector exits instead. A stopping worker
  * gives up its last results after 10 s without a node.
@@ -217,6 +225,7 @@ export class Worker {
   step(name: string, body: StepFunction<unknown, unknown>, settings: StepOptions & { schema?: Schema } = {}): Step {
     checkOptions("worker.step()", settings, STEP_OPTIONS);
     declaredSettings(settings);
+    checkLimitBy(name, settings);
     this.#offer({ name }, body);
     const { schema } = settings;
     const checked: Handler = async (args, call) => body(await validateForStep(schema!, args, call), call);
@@ -342,15 +351,15 @@ export class Worker {
    * Replays every unfinished instance of this worker's workflows against their functions. It runs no step and changes
    * nothing. Call it before a deployment, with a token that may read.
    *
-   * If an object in a value that no worker has validated yet would lose a member and get a default, it prints a warning.
-   * The cause may be a renamed field, or a sender that has passed an unknown member.
-   * @param options With `strict`, it returns those instances too, instead of warning.
+   * If an object in a value that no worker has validated yet would lose a member and get a default, it returns that
+   * instance too. The cause may be a renamed field, or a sender that has passed an unknown member.
+   * @param options With `strict: false`, it only prints a warning for those instances.
    * @returns The instances that this code could not continue, or would continue with a default in place of a recorded value.
    */
   async check(options?: { strict?: boolean }): Promise<Mismatch[]> {
     catchStrayErrors();
     await watch();
-    return check(this.#connect(), this.functions, Boolean(options?.strict));
+    return check(this.#connect(), this.functions, options?.strict ?? true);
   }
 
   /**

@@ -140,17 +140,26 @@ def workflow(function: Any = None, /, *, name: str | None = None, **options: Any
     return function
 
 
-def _log_refusal(action: Callable[[], object]) -> None:
-    """Django drops the remaining callbacks of a transaction if one raises."""
+def _raise_refusal_last(action: Callable[[], object]) -> None:
+    """Django drops the remaining callbacks of a transaction if one raises, so the error goes behind them."""
     try:
         action()
-    except APIError:
+    except APIError as error:
         log.exception("a task has not been started, because it was refused after the commit")
+        # Django has taken the list from the connection by now. A test's captureOnCommitCallbacks has none.
+        remaining = sys._getframe(1).f_locals.get("current_run_on_commit")
+        if not remaining:
+            raise
+        remaining.append((set(), functools.partial(_raise, error), False)[:len(remaining[0])])
+
+
+def _raise(error: Exception) -> None:
+    raise error
 
 
 def after_commit(action: Callable[[], object], on_commit: bool | None = None, using: str | None = None) -> None:
     """Outside a transaction, `transaction.on_commit` would connect to the database for nothing."""
     if (setting("ON_COMMIT") if on_commit is None else on_commit) and transaction.get_connection(using).in_atomic_block:
-        transaction.on_commit(functools.partial(_log_refusal, action), using)
+        transaction.on_commit(functools.partial(_raise_refusal_last, action), using)
     else:
         action()

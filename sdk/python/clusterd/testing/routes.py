@@ -68,6 +68,7 @@ class Routes(Transport):
 
     @contextlib.contextmanager
     def open(self, node: Node, method: str, path: str, body: bytes | None = None, *_: Any, **__: Any) -> Iterator[Any]:
+        self._note_use(method, path)
         route, text = path.partition("?")[::2]
         if (method, route) == ("POST", "/v1/files"):
             yield _Body(encode(self._store(dict(urllib.parse.parse_qsl(text)), body or b"")))
@@ -91,7 +92,7 @@ class Routes(Transport):
         self, method: str, path: str, body: bytes | None = None, headers: Mapping[str, str] | None = None, *,
         wait: float = 0.0, read: Callable[[Any], Any] | None = None,
     ) -> Any:
-        self._note_use()
+        self._note_use(method, path)
         key = (headers or {}).get("Idempotency-Key", "")
         route, _, text = path.partition("?")
         if not (found := ROUTE.fullmatch(route)):

@@ -16,7 +16,7 @@ import { Draws } from "./draws.js";
 import { Failures, holdsEnd } from "./failures.js";
 import type { Journal, Outcome, Recorded, Success } from "./journal.js";
 import { ancestry, errorOf, holdBack, isMessage, isOptional, isStep, label, sourceLine } from "./operations.js";
-import type { Command, Issue, Open, Origin } from "./operations.js";
+import { clientWrite, type Command, type Issue, type Open, type Origin } from "./operations.js";
 import type { Run } from "./run.js";
 import { currentPlayer, takeTurns } from "./turns.js";
 import { addNewMembers, DEFAULTS, fieldsOf, fromPart, isUnchanged, pathsRead, toPart } from "./verdicts.js";
@@ -497,6 +497,15 @@ export class Execution {
 
   noteRejection(promise: Promise<unknown>, error: unknown): void {
     this.failures.note(promise, error);
+  }
+
+  /** A write among the answered outcomes is sent: release 0.10 has done so, and its instances must replay. */
+  noteRequest(writes: boolean): void {
+    if (writes && (!this.#replaying || this.blocked || this.trial || this.doubts)) {
+      this.block("mismatch", clientWrite());
+      throw new ClusterdError(this.blocked!.message);
+    }
+    this.warn("the function uses a Client outside ctx.run(), so every replay repeats the request");
   }
 
   get failures(): Failures {

@@ -62,6 +62,14 @@ export function sourceLine(): string {
   return outside?.trim() ?? `in this stack:\n${frames.join("\n")}`;
 }
 
+/** Why a function that writes through a client is blocked. */
+export function clientWrite(): string {
+  return (
+    `the function writes through a Client ${sourceLine()}, which every replay would repeat, so the request was not ` +
+    "sent; move it into ctx.run(), or use ctx.start() or ctx.send()"
+  );
+}
+
 /** Whether the function can continue without an operation, although the journal has it. */
 export function isOptional({ op, name }: Recorded): boolean {
   return op === "changed" || (op === "run" && name === DEFAULTS);

@@ -13,6 +13,7 @@ import { checks } from "./checks.js";
 
 const SLICE_MS = 10; // After this time, the event loop gets to send heartbeats and results.
 const SPARE_MS = 2000;
+const READING_POSTS = /^\/v1\/(sql|finished\/)/;
 const PROMISES_MAX = 1_000_000;
 
 /** Marks the listeners of this package, of which a program may have several copies. */
@@ -31,6 +32,8 @@ export interface Player {
   noteRejection(promise: Promise<unknown>, error: unknown): void;
   /** Its turn was interrupted, and it cannot continue. */
   stall(message: string): void;
+  /** It is about to use a client. Throws if the request must not be sent. */
+  noteRequest(writes: boolean): void;
   readonly warn: (message: string) => void;
 }
 
@@ -62,6 +65,11 @@ export function currentPlayer(): Player | undefined {
 /** The same, but not inside a run that has started during the turn. */
 export function runningFunction(): Player | undefined {
   return current && !scopes.getStore()?.call ? current.player : undefined;
+}
+
+/** Precedes each request of a client. */
+export function noteRequest({ method, path }: { method: string; path: string }): void {
+  runningFunction()?.noteRequest(method !== "GET" && method !== "HEAD" && !READING_POSTS.test(path));
 }
 
 /** Refuses code that is not the function's own, such as a callback that a step has given to a shared connection. */

@@ -1,6 +1,6 @@
 // What a cluster does for one instance, in memory: it keeps the journal and carries out the function's commands.
 import { AsyncResource } from "node:async_hooks";
-import { Attempt, type Result, type Work } from "../calls.js";
+import { Attempt, recordedTraceback, type Result, type Work } from "../calls.js";
 import { replay, textOf } from "../code/answer.js";
 import { delayedCancel, placeCancel } from "../code/cancellation.js";
 import { Execution } from "../code/execution.js";
@@ -444,8 +444,8 @@ export class Model {
       this.#endsAt.delete(ref);
       if (this.#running.delete(ref)) this.world.awake.add(this);
       if (typeof result === "string") return this.#resolve(ref, decode(result));
-      const { type, message, traceback, retry, timedOut, extras = "" } = result;
-      const failure = { cause: timedOut ? "timeout" : "error", type, message, traceback };
+      const { type, message, retry, timedOut, extras = "" } = result;
+      const failure = { cause: timedOut ? "timeout" : "error", type, message, traceback: recordedTraceback(result) };
       if (!retry || number > (settings.retries ?? 2))
         return this.#reject(ref, { ...failure, ...(decode(`{${extras.slice(1)}}`) as object) });
       const delay = Math.min((settings.backoffMs ?? 1000) * 2 ** (number - 1), settings.backoffMaxMs ?? 60000);

@@ -1,7 +1,7 @@
 // Answers a client's requests in a TestCluster. They arrive as for a node, so the client needs no second code path.
 import { isDeepStrictEqual } from "node:util";
 import { scopes } from "../ambient.js";
-import { runningFunction } from "../code/turns.js";
+import { noteRequest } from "../code/turns.js";
 import { ApiError, ClusterdError } from "../errors.js";
 import { UNSUPPORTED_IN_TEST, type Request } from "../transport.js";
 import { decode } from "../values.js";
@@ -26,7 +26,7 @@ export class Routes {
   constructor(private readonly world: World) {}
 
   async serve({ method, path, body, headers, waitMs = 0 }: Request): Promise<unknown> {
-    runningFunction()?.warn("the function uses a Client outside ctx.run(), so every replay repeats the request");
+    noteRequest({ method, path });
     const [route = "", text] = path.split("?");
     const parts = ROUTE.exec(route)?.map((part = "") => decodeURIComponent(part));
     if (!parts) throw new ClusterdError(UNSUPPORTED_IN_TEST);

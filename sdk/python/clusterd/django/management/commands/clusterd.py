@@ -13,8 +13,8 @@ from ....worker import Worker
 from ...project import get_worker, unknown_names
 
 
-def _check(worker: Worker, ignored: list[str]) -> list[str]:
-    return [f"{each.workflow} {each.instance}: {each.message}" for each in worker.check()] + [
+def _check(worker: Worker, ignored: list[str], strict: bool) -> list[str]:
+    return [f"{each.workflow} {each.instance}: {each.message}" for each in worker.check(strict=strict)] + [
         f"{name} has unfinished instances ({count}), but this project has no such task or workflow; give a renamed one "
         f"its old `name`, or pass --ignore {name} if an old build or another application serves it"
         for name, count in sorted(unknown_names(worker._connect()).items())
@@ -33,8 +33,17 @@ class Command(BaseCommand):
             "--ignore", action="append", default=[], metavar="PATTERN",
             help="for check: names that this project does not have to serve, such as 'Billing*'; repeatable",
         )
+        parser.add_argument(
+            "--no-strict", dest="strict", action="store_false",
+            help="for check: only warn if a field may have been renamed in a value that no worker has read",
+        )
 
-    def handle(self, action: str, queue: list[str], ignore: list[str], processes: int | None = None, **_: Any) -> None:
+    def handle(
+        self, action: str, queue: list[str], ignore: list[str], processes: int | None = None, strict: bool = True,
+        **_: Any,
+    ) -> None:
+        if not strict and action != "check":
+            raise CommandError("--no-strict needs the action check", returncode=2)
         if processes is not None and (processes < 1 or action != "worker"):
             raise CommandError("--processes needs the action worker, and a number of at least 1", returncode=2)
         if ignore and action != "check":
@@ -50,7 +59,7 @@ class Command(BaseCommand):
                 for row in worker.register():
                     kind, unchanged = worker.definitions[row["name"]].kind, " (unchanged)" * (not row["is_new"])
                     self.stdout.write(f"{kind} {row['name']}@{row['version']}{unchanged}")
-            elif findings := _check(worker, ignore):
+            elif findings := _check(worker, ignore, strict):
                 raise CommandError("\n".join(findings))
             else:
                 self.stdout.write("every unfinished instance can continue with this code")
