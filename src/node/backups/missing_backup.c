@@ -1,13 +1,13 @@
-/* Finds out whether a cluster lacks its first backup. Only volumes and the store count as data, because the servers take
- * snapshots of the catalog by themselves. */
+/* Finds out whether a cluster lacks its first backup. Only volumes, host paths and the store count as data, because the
+ * servers take snapshots of the catalog by themselves. */
 #include "node/backups/backups.h"
 
 #include "base/json_reader.h"
 #include "catalog/tables/backups.h"
+#include "coordinator/copies/inventory.h"
 #include "coordinator/problems/list.h"
 #include "node/backups/plan.h"
 #include "node/node_internal.h"
-#include "records/node_faults.h"
 
 #define SUBJECT SLICE("repository")
 
@@ -26,15 +26,19 @@ static int has_complete_backup(struct node *node)
 	return code < 0 ? code : found;
 }
 
-static bool has_store(const struct node *node)
+/* Leaves `ret_label` as it is if the cluster has neither. */
+static int find_store_or_path(struct node *node, struct arena *arena, const char **ret_label)
 {
-	struct gossip_member member;
-	struct slice state;
-	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
-		if (member.state != GOSSIP_LEFT && gossip_value(&member, KEY_HAS_STORE, &state) && state.size != 0)
-			return true;
+	struct copy_inventory inventory = {0};
+	int code = node_take_inventory(node, &inventory);
+	for (const struct data_set *data = inventory.first; data != NULL && *ret_label == NULL; data = data->next) {
+		if (data->kind == DATA_STORE)
+			*ret_label = "store";
+		else if (data->kind == DATA_HOST_PATH && !data->is_optional)
+			*ret_label = backup_format_in(arena, "host path %s", data->name);
 	}
-	return false;
+	inventory_finish(&inventory);
+	return code;
 }
 
 /* Leaves `ret_label` as it is if a backup would skip every volume. */
@@ -62,9 +66,10 @@ int backups_find_missing(struct node *node, struct problem_list *list)
 	int code = has_complete_backup(node);
 	if (code == 0)
 		code = find_volume(node, &list->arena, &data);
-	if (code == 0 && (data != NULL || has_store(node)))
+	if (code == 0 && data == NULL)
+		code = find_store_or_path(node, &list->arena, &data);
+	if (code == 0 && data != NULL)
 		problem_add(list, PROBLEM_BACKUP_MISSING, SUBJECT,
-		            "no complete backup exists, although the cluster has data, such as the %s",
-		            data != NULL ? data : "store");
+		            "no complete backup exists, although the cluster has data, such as the %s", data);
 	return code < 0 ? code : 0;
 }

@@ -10,6 +10,12 @@ hash restic 2>/dev/null || { echo "skipped: restic is not installed" && exit 77;
 start a --secret-file "$work/cluster.secret"
 of a status --wait >/dev/null
 of a setting set problem_after 0s
+mkdir host
+job_file writer "job writer { type = service  exec = [\"sleep\", \"1000\"]  writable = [\"$work/host\"]  sandbox = true }"
+if can_sandbox; then
+	run_job a writer >/dev/null
+	until_true "a host path without a backup is a problem" has_problem "such as the host path $work/host"
+fi
 job_file db 'job db { exec = ["touch", "data/rows"] volumes = {data: "data"} backup = {data: live} }'
 run_job a db >/dev/null
 until_true "data without a backup is a problem" has_problem "such as the volume db/data"

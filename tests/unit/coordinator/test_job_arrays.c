@@ -106,12 +106,24 @@ static void tasks_are_known_for_as_long_as_their_job(void **state)
 	idles(fixture, 2 * DAY);
 	exits(fixture, 2, 0);
 	expires(fixture);
-	assert_tells(fixture, "SELECT task FROM allocation", "1");
+	assert_tells(fixture, "SELECT task FROM allocation", "0,1");
 	asks_to_retry(fixture, job, "");
 	assert_tells(fixture, "SELECT job, task FROM job_task", "2|0");
 	idles(fixture, 2 * DAY);
 	expires(fixture);
 	assert_tells(fixture, "SELECT id, (SELECT count(*) FROM incomplete_task) FROM job", "2|0");
+}
+
+static void a_service_loses_its_old_allocations(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	runs_placed(fixture, ARRAY("type = service count = 2"), 2);
+	sets(fixture, "retention", "1d");
+	exits(fixture, 1, 1);
+	idles(fixture, 2 * DAY);
+	exits(fixture, 2, 1);
+	expires(fixture);
+	assert_tells(fixture, "SELECT task FROM allocation", "1");
 }
 
 static void run_of_a_schedule_is_retried_as_another_run(void **state)
@@ -229,6 +241,7 @@ int main(void)
 		MACHINE_TEST(one_failure_too_many_stops_the_job),
 		MACHINE_TEST(by_default_the_first_failure_stops_the_job),
 		MACHINE_TEST(tasks_are_known_for_as_long_as_their_job),
+		MACHINE_TEST(a_service_loses_its_old_allocations),
 		MACHINE_TEST(run_of_a_schedule_is_retried_as_another_run),
 		MACHINE_TEST(other_jobs_are_refused),
 		MACHINE_TEST(latest_needs_the_same_count_and_parameters),

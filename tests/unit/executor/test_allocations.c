@@ -673,6 +673,31 @@ static void old_ones_are_removed_when_they_take_too_much(void **state)
 	buffer_finish(&out);
 }
 
+static bool has_log(uint64_t id)
+{
+	char path[PATH_MAX];
+	bool ended;
+	return allocations_find_output(fixture.allocations, id, path, sizeof path, &ended, NULL) == 0;
+}
+
+static void only_the_size_limit_removes_the_log_of_a_failure(void **state)
+{
+	(void)state;
+	close_allocations();
+	fixture.kept = 1;
+	fixture.kept_bytes = 40 << 10; /* two directories */
+	fixture.acknowledge = true;
+	open_allocations();
+	for (uint64_t id = 1; id <= 3; id++) {
+		start_shell(id, "echo x; exit 1");
+		wait_until(has_ended, id);
+		restart();
+		assert_true(has_log(1) == (id < 3));
+	}
+	assert_true(has_log(2));
+	assert_true(has_log(3));
+}
+
 static void machine_has_something_to_give(void **state)
 {
 	uint32_t cpu;
@@ -715,6 +740,7 @@ int main(int argc, char **argv)
 		FACT(output_is_read_by_its_offset_over_all_files),
 		FACT(output_is_a_result_only_when_all_of_it_is_there),
 		FACT(old_ones_are_removed_when_they_take_too_much),
+		FACT(only_the_size_limit_removes_the_log_of_a_failure),
 		FACT(machine_has_something_to_give),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
