@@ -25,7 +25,7 @@ import urllib.request
 from pathlib import Path
 from typing import Callable, Iterator, NamedTuple
 
-from harness import SLOWNESS, Node, NodeTest, stop, until
+from harness import CLUSTERCTL, SLOWNESS, Node, NodeTest, stop, until
 from notices import TOKEN, Receiver
 from places import listed, need, run
 
@@ -362,6 +362,9 @@ class Damages(NodeTest):
         def then_back_up(apply: Action) -> Action:
             return lambda: (apply(), self.write_marker(), self.a.ctl("backup", "run"))
 
+        def put_password(value: str) -> None:
+            shell(f"printf {value} | {CLUSTERCTL} --data-dir {self.a.directory} secret put backup --force")
+
         def answer(status: int) -> Action:
             def apply() -> None:
                 self.receiver.status = status
@@ -370,7 +373,7 @@ class Damages(NodeTest):
             return apply
 
         yield Damage("the repository's password is changed", "backup", "backup_failed",
-                     then_back_up(lambda: self.secret("backup", "wrong")), lambda: self.secret("backup"))
+                     then_back_up(lambda: put_password("wrong")), lambda: put_password("value"))
         yield Damage("the repository rots", "backup", "repository_damaged",
                      lambda: (shell(f"cp -a {repository} {repository}.good && find {repository}/data -type f -exec dd"
                                     " if=/dev/urandom of={} bs=64 count=2 conv=notrunc status=none ';'"),
