@@ -149,7 +149,8 @@ class Logs(NodeTest):
         node = self.start("tail")
         node.await_ready()
         (self.root / "half.flow").write_text(
-            'job half { count = 2  cpu = 0.01  exec = ["sh", "-c", "[ $CLUSTERD_TASK = 0 ] || sleep 300"] }\n'
+            'job half { type = service  count = 2  backoff = 1h  cpu = 0.01\n'
+            '  exec = ["sh", "-c", "[ $CLUSTERD_TASK = 0 ] || sleep 300"] }\n'
             'job whole { cpu = 0.01  exec = ["sleep", "300"] }')
         node.ctl("setting", "set", "retention", "1s")
         node.ctl("job", "run", str(self.root / "half.flow"))

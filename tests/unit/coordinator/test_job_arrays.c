@@ -117,7 +117,7 @@ static void tasks_are_known_for_as_long_as_their_job(void **state)
 static void a_service_loses_its_old_allocations(void **state)
 {
 	struct machine_fixture *fixture = *state;
-	runs_placed(fixture, ARRAY("type = service count = 2"), 2);
+	runs_placed(fixture, "job j { type = service exec = [\"true\"] count = 2 }", 2);
 	sets(fixture, "retention", "1d");
 	exits(fixture, 1, 1);
 	idles(fixture, 2 * DAY);
