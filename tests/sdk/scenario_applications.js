@@ -124,6 +124,7 @@ export const programs = {
   async Streams() {
     const client = new Client();
     const id = await client.start(talk);
+    await client.wait(id); // A reader that is earlier may also get the replaced attempt.
     const read = (after) => collect(client.stream(id, "words", { after }));
     return [(await read()).map(fields), (await read(4)).map(({ position }) => position)];
   },

@@ -160,6 +160,7 @@ def requests() -> Any:
 def streams() -> Any:
     client = clusterd.Client()
     instance = client.start(talk)
+    client.wait(instance)  # A reader that is earlier may also get the replaced attempt.
     chunks = [list(chunk) for chunk in client.stream(instance, "words")]
     return [chunks, [chunk.position for chunk in client.stream(instance, "words", after=4)]]
 
