@@ -198,7 +198,7 @@ void store_handle_handover(struct store *store, const struct clusterd_rpc_messag
 		begin(store, message, FOR_LEAVE);
 }
 
-/* `node stop` and `member leave` ask before the daemon does, and nothing has been written since. */
+/* `member leave` has asked before the daemon does, and nothing has been written since. */
 void store_handle_stop(struct store *store, const struct clusterd_rpc_message *message)
 {
 	if (store->handovers == 0 && store_is_frozen(store)) {

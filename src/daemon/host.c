@@ -50,7 +50,7 @@ static void turn_end(void *context)
 	tidings_turn(&host->tidings, host->node);
 	if (!host->ready_said && node_ready(host->node))
 		say_ready(host);
-	if (host->stopping && node_quiet(host->node) && !copy_checks_is_handing_over(host->copy_checks))
+	if (host->stopping && (host->drain_is_over || node_quiet(host->node)) && copy_checks_hand_over(host->copy_checks))
 		loop_stop(host->loop);
 	set_node_timer(host);
 	if (node_applies(host->node))
@@ -116,7 +116,7 @@ static void drain_over(void *context)
 	struct host *host = context;
 	log_write(LOG_WARNING, "node", "calls are still running after %lld ms; stopping them, they will be retried",
 	          (long long)host->config->drain_timeout);
-	loop_stop(host->loop);
+	host->drain_is_over = true;
 }
 
 static void asked_to_stop(void *context)
@@ -134,7 +134,6 @@ static void asked_to_stop(void *context)
 		node_tasks_end_with_daemon(host->node);
 	else if (service_manager_shuts_down())
 		node_machine_shuts_down(host->node);
-	copy_checks_hand_over(host->copy_checks);
 	node_drain(host->node);
 	loop_timer_set(host->drain_timer, loop_now(host->loop) + host->config->drain_timeout);
 }

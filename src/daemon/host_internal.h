@@ -97,6 +97,7 @@ struct host {
 	int lock;
 	bool ready_said;
 	bool stopping;
+	bool drain_is_over;
 	bool idle_set;
 	bool had_address; /* the advertised address has been one of this machine */
 	struct spare_memory spare;

@@ -3,16 +3,25 @@
 
 #include "catalog/statement.h"
 
+static int append_rows(struct catalog *catalog, sqlite3_stmt *statement, int result, struct buffer *out)
+{
+	while (statement_next(catalog, statement, &result))
+		buffer_append_slice(out, column_text(statement, 0));
+	return result;
+}
+
 int catalog_backup_volumes(struct catalog *catalog, struct buffer *out)
 {
-	sqlite3_stmt *statement;
+	sqlite3_stmt *statement = NULL;
 	int result = STATEMENT_BIND(catalog, STATEMENT_BACKUP_VOLUMES, &statement, sql_name(SLICE("")));
-	if (result != 0)
-		return result;
-	while ((result = statement_row(catalog, statement)) == 1)
-		buffer_append_slice(out, column_text(statement, 0));
-	statement_end(statement);
-	return result;
+	return append_rows(catalog, statement, result, out);
+}
+
+int catalog_backup_paths(struct catalog *catalog, struct buffer *out)
+{
+	sqlite3_stmt *statement = NULL;
+	int result = statement_get(catalog, STATEMENT_BACKUP_PATHS, &statement);
+	return append_rows(catalog, statement, result, out);
 }
 
 int catalog_has_volumes(struct catalog *catalog)

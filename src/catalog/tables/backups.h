@@ -52,6 +52,31 @@
 	"  FROM mount AS m WHERE m.job = v.job AND m.volume = v.name)) AS volume FROM volume AS v" \
 	" WHERE v.created AND ?1 IN ('', v.job || '/' || v.name || '.' || v.task) ORDER BY v.job, v.task, v.name)"
 
+/* The host paths, in the same form. A path belongs to the node on which each task of an active job has last been placed, and
+ * to those on which the table `stamps` has it. The stamp of a path that is not in that table is null. A job that has ended needs
+ * no stop or command. */
+#define BACKUP_PATHS_SQL(stamps) \
+	"WITH active AS MATERIALIZED (SELECT name, max(version) AS version FROM job WHERE finished_ms IS NULL GROUP BY name)," \
+	" mount AS MATERIALIZED (SELECT DISTINCT name, target AS path FROM active CROSS JOIN definition_reference" \
+	"  USING (name, version) WHERE kind = 'host_path' AND target NOT GLOB '/dev/*')," \
+	" latest AS (SELECT j.name, a.node, a.state, max(a.id) AS id FROM job AS j JOIN allocation AS a ON a.job = j.id" \
+	"  WHERE j.name IN (SELECT name FROM mount) AND (j.finished_ms IS NULL OR j.parent IS NOT NULL)" \
+	"  AND a.state <> 'stopped' GROUP BY j.name, a.task)," \
+	" place AS (SELECT m.name, m.path, n.name AS node, iif(l.state = 'running', l.id, NULL) AS allocation" \
+	"  FROM mount AS m JOIN latest AS l USING (name) JOIN node AS n ON n.id = l.node" \
+	"  UNION ALL SELECT job, path, node, NULL FROM " stamps ")," \
+	" user AS (SELECT m.path, m.node, json_object('name', m.name, 'active', (m.name, m.path) IN mount," \
+	"  'allocation', max(m.allocation), 'method', json((SELECT e.value FROM job_setting AS s, json_each(s.value) AS e" \
+	"   WHERE s.name = m.name AND s.setting = 'backup' AND e.key = m.path AND s.version = coalesce(" \
+	"   (SELECT version FROM active WHERE name = m.name), (SELECT max(version) FROM process WHERE name = m.name))" \
+	"   AND (m.name IN (SELECT name FROM active) OR e.value ->> 'method' = 'skip'))))" \
+	"  AS user FROM place AS m GROUP BY m.path, m.node, m.name)" \
+	" SELECT json_group_array(json(path)) FROM (SELECT json_object('job', 'all-jobs', 'name', path, 'task', 0," \
+	"  'node', node, 'node_id', (SELECT max(id) FROM node WHERE name = user.node AND state = 'alive')," \
+	"  'stamp', (SELECT max(iif(h.job = '', '', h.stamp)) FROM " stamps " AS h" \
+	"   WHERE h.node = user.node AND h.path = user.path)," \
+	"  'users', json_group_array(json(user))) AS path FROM user GROUP BY node, user.path ORDER BY node, user.path)"
+
 /* The rows of the key BACKUP_KEY_LIST, newest first. */
 #define BACKUP_LIST_SQL \
 	"SELECT e.key + 1 AS position, e.value ->> 'id' AS id, e.value ->> 'time_ms' AS time_ms," \
@@ -62,7 +87,8 @@
 
 #define BACKUP_STATEMENTS(X) \
 	X(STATEMENT_HAS_VOLUMES, "SELECT 1 FROM volume WHERE created = ?1 LIMIT 1") \
-	X(STATEMENT_BACKUP_VOLUMES, BACKUP_VOLUMES_SQL)
+	X(STATEMENT_BACKUP_VOLUMES, BACKUP_VOLUMES_SQL) \
+	X(STATEMENT_BACKUP_PATHS, BACKUP_PATHS_SQL("host_path"))
 /* clang-format on */
 
 struct catalog;
@@ -70,5 +96,6 @@ struct catalog;
 int catalog_has_volumes(struct catalog *catalog); /* returns 1, 0 or an ERR_ code */
 /* Appends the result of BACKUP_VOLUMES_SQL for all volumes. */
 int catalog_backup_volumes(struct catalog *catalog, struct buffer *out);
+int catalog_backup_paths(struct catalog *catalog, struct buffer *out); /* The same for BACKUP_PATHS_SQL. */
 
 #endif

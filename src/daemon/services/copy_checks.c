@@ -12,8 +12,10 @@
 #include "net/jobs_watch.h"
 #include "os/clock.h"
 #include "os/log.h"
+#include "store/handover_file.h"
 
 #include <fcntl.h>
+#include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -33,7 +35,7 @@ struct copy_checks {
 	TAILQ_HEAD(, check) all;
 	size_t count;
 	uint32_t last_call;
-	bool is_handing_over;
+	enum { HANDOVER_NONE, HANDOVER_RUNS, HANDOVER_DONE } handover;
 };
 
 struct check {
@@ -250,17 +252,34 @@ static int begin_check(struct copy_checks *checks, uint64_t connection, uint32_t
 	return 0;
 }
 
+static char *handover_path(const struct copy_checks *checks)
+{
+	return mem_format("%s/" HANDOVER_FILE, checks->options.config->data_dir);
+}
+
+static void end_handover(struct copy_checks *checks, int code, struct slice reply)
+{
+	checks->handover = HANDOVER_DONE;
+	if (code == 0 && reply.size == 0)
+		return;
+	char *path = handover_path(checks);
+	struct slice cause = code != 0 ? reply : SLICE(HANDOVER_NO_PEER);
+	FILE *file = fopen(path, "we");
+	log_write(LOG_WARNING, "store", "the last writes to the store are only on this node: %.*s", SLICE_ARGS(cause));
+	if (file != NULL) {
+		fwrite(cause.data, 1, cause.size, file);
+		fclose(file);
+	}
+	mem_free(path);
+}
+
 void copy_checks_answered(struct copy_checks *checks, uint32_t stream, const Clusterd__Wire__Response *response,
                           struct slice payload)
 {
 	int code = response->service_reply->code;
 	struct check *check;
-	if (stream == STOP_STREAM) {
-		checks->is_handing_over = false;
-		if (code != 0)
-			log_write(LOG_WARNING, "store", "the last writes to the store may be only on this node: %.*s",
-			          SLICE_ARGS(payload));
-	}
+	if (stream == STOP_STREAM)
+		end_handover(checks, code, payload);
 	TAILQ_FOREACH (check, &checks->all, link) {
 		if (check->store_call == stream && stream != STOP_STREAM) {
 			check->store_call = 0;
@@ -270,16 +289,13 @@ void copy_checks_answered(struct copy_checks *checks, uint32_t stream, const Clu
 	wake(checks);
 }
 
-void copy_checks_hand_over(struct copy_checks *checks)
+bool copy_checks_hand_over(struct copy_checks *checks)
 {
-	checks->is_handing_over = has_store(checks);
-	if (checks->is_handing_over)
+	if (checks->handover == HANDOVER_NONE && has_store(checks)) {
+		checks->handover = HANDOVER_RUNS;
 		call_store(checks, STOP_STREAM, "stop", STOP_MS);
-}
-
-bool copy_checks_is_handing_over(const struct copy_checks *checks)
-{
-	return checks->is_handing_over;
+	}
+	return checks->handover != HANDOVER_RUNS;
 }
 
 /* ---- The leader's question ---- */
@@ -353,6 +369,9 @@ struct copy_checks *copy_checks_create(const struct copy_checks_options *options
 	checks->options = *options;
 	checks->timer = loop_timer_create(options->loop, advance, checks);
 	TAILQ_INIT(&checks->all);
+	char *path = handover_path(checks);
+	unlink(path);
+	mem_free(path);
 	return checks;
 }
 

@@ -35,8 +35,8 @@ int copy_checks_request(struct copy_checks *checks, uint64_t connection, uint32_
 void copy_checks_answered(struct copy_checks *checks, uint32_t stream, const Clusterd__Wire__Response *response,
                           struct slice payload);
 
-/* Closes the store, and sends its writes to the other replicas within a time limit. */
-void copy_checks_hand_over(struct copy_checks *checks);
-bool copy_checks_is_handing_over(const struct copy_checks *checks);
+/* Closes the store, and sends its writes to the other replicas within a time limit. Call it in each turn, until it returns
+ * true. */
+bool copy_checks_hand_over(struct copy_checks *checks);
 
 #endif

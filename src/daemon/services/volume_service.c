@@ -524,7 +524,7 @@ static int prepare_host_path(struct errand *errand, const Clusterd__Wire__Volume
 		return error_set(error, ERR_INVALID, "%s is a path of the host, and not a volume", body->name);
 	if (body->action == ACTION(EXPORT) && service->strict)
 		return error_set(error, ERR_DENIED,
-		                 "its node has the option sandbox-strict; save it with a command, or `skip` it");
+		                 "its node has the option sandbox-strict; save it with a command, `skip` or forget it");
 	struct stat status;
 	if (!host_path_check(body->name, body->stamp, (char[HOST_PATH_STAMP_SIZE]){0}))
 		return error_set(error, ERR_CONFLICT, "it is not what its tasks have used; " HOST_PATH_REMEDY);

@@ -1,6 +1,7 @@
 /* See backups.h. */
 #include "node/backups/backups.h"
 
+#include "base/json_reader.h"
 #include "catalog/tables/backups.h"
 #include "coordinator/problems/list.h"
 #include "coordinator/state/jobs/jobs.h"
@@ -38,6 +39,26 @@ static void judge_volumes(struct slice listing, struct problem_list *list)
 	arena_finish(&arena);
 }
 
+/* A path that the catalog does not track is not saved without a method. */
+static void judge_paths(struct slice listing, struct problem_list *list)
+{
+	struct arena arena = {0};
+	struct backup_volume *path;
+	backup_plan_volumes(&arena, listing, &path);
+	JSON_EACH (row, listing) {
+		if (path->plan.doubt != NULL && json_kind(json_get(row, "stamp")) == JSON_STRING)
+			problem_remedy(list,
+			               problem_add(list, PROBLEM_VOLUME_UNPROTECTED, slice_of(path->name),
+			                           "a backup of the host path may be unusable: %s", path->plan.doubt),
+			               "Give each job that mounts it a method, as in `backup = {\"%s\": stop}`, or in "
+			               "a Compose "
+			               "file under `x-clusterd`: stop, a command that dumps it, live or skip.",
+			               path->name);
+		path++;
+	}
+	arena_finish(&arena);
+}
+
 int backups_find_problems(struct node *node, struct problem_list *list)
 {
 	struct buffer text = BUFFER_EMPTY;
@@ -55,6 +76,9 @@ int backups_find_problems(struct node *node, struct problem_list *list)
 	buffer_clear(&text);
 	if (code >= 0 && (code = catalog_backup_volumes(node->catalog, &text)) == 0)
 		judge_volumes(buffer_slice(&text), list);
+	buffer_clear(&text);
+	if (code == 0 && (code = catalog_backup_paths(node->catalog, &text)) == 0)
+		judge_paths(buffer_slice(&text), list);
 	buffer_finish(&text);
 	return code;
 }

@@ -38,6 +38,8 @@ output=$(backup run) || fail "the run has failed: $output"
 has "seven paths are saved" "$output" "with 7 volumes"
 same "two of them without a method" "$(grep -o 'the path .* was copied live' <<<"$output")" "the path $work/unnamed on a was copied live
 the path $work/written on a was copied live"
+of a setting set problem_after 0s
+until_true "which is a problem" has_problem "volume_unprotected $work/written"
 until_true "the task is back" test -e stopped/dirty
 
 mv written unmounted && mkdir -m 777 written
@@ -55,7 +57,13 @@ restore() { # PATH
 }
 of a job stop db >/dev/null
 of a job wait db 2>/dev/null
-succeeds "the last copy of a stopped job's path is kept" "a:$work/stopped is not in this backup" backup run
+mkdir -m 777 results scratch
+job_file once "job once { exec = [\"true\"] writable = [\"$work/results\", \"$work/scratch\"] }"
+of a job run jobs/once.flow --wait >/dev/null 2>&1 || fail "the batch job fails"
+rmdir scratch
+of a host-path forget "$work/dumped" --node a || fail "cannot forget a path"
+succeeds "the last copy of a forgotten path is kept" "a:$work/dumped is not in this backup" backup run
+same "the paths of ended jobs are saved, unless a batch job's is deleted" "$(backup list -o jsonl | grep -m 1 '"repository"' | grep -o '"volumes":[0-9]*')" '"volumes":7'
 restore "$work/a,b" || fail "cannot restore a path with a comma"
 same "it has its own files" "$(ls a,b)" comma
 succeeds "no task of a restored cluster starts without its path" "setting set paused false" \
@@ -80,7 +88,7 @@ fails "which does not read the path for it" "sandbox-strict; save it with a comm
 
 # --- recover
 of a node stop 2>/dev/null || fail "cannot stop the node"
-rm -r a,b single disk/dump stopped unnamed written
+rm -r a,b single disk/dump stopped unnamed written results
 recover() { of r recover --repository "$work/repository" --password-file password.txt "$@" 2>&1; }
 recover --host-paths >recover.log &
 recovery=$!

@@ -51,4 +51,10 @@ must of c store put sensors roof dry
 stop_member c
 same "a node that gets SIGTERM hands over its writes" "$(of a store get sensors roof)" dry
 has "copies does not count it, even at once" "$(of a copies | grep '^c ' | xargs)" "c down no"
+
+restart c --role agent --join "$(address_of a)" --extension store
+until_true "c has met the other replica" eval 'of c store put sensors gate shut --level all 2>/dev/null'
+kill -STOP "${pid_of[a]}"
+succeeds "node stop says when no replica takes the writes" "only on this node's disk" of c node stop
+kill -CONT "${pid_of[a]}"
 finish

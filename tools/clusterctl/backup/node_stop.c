@@ -1,12 +1,12 @@
 /* `clusterctl node stop`, the first step of a recovery. It needs no quorum and no running daemon. As at a shutdown of the
  * machine, the daemon gets SIGTERM first and the supervisors afterwards, so their tasks count as lost and not as failed.
- * The daemon hands over its writes to the store at any stop. This command asks for that itself, to learn the result. */
+ * The daemon hands over its writes to the store before it exits. */
 #include "support.h"
 #include "ask.h"
 
-#include "base/memory.h"
 #include "overlay/protocol.h"
 #include "process/strays.h"
+#include "store/handover_file.h"
 #include "store/lock.h"
 
 #include <errno.h>
@@ -19,28 +19,18 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define HANDOVER_MS 10000
-
-/* Returns an exit code for the command, which stops the node in any case. */
-static int hand_over_store(struct context *context)
+static int check_handover(void)
 {
-	struct client_options options = client_options_of(context);
-	const msec usual = context->timeout;
-	bool answered = false;
-	int code = 0;
-	options.timeout = context->timeout = msec_earlier(usual, HANDOVER_MS);
-	if (context->client != NULL || client_open(&options, &context->client, &context->error) == 0)
-		code = ask_service(context, NULL, "store", "stop", SLICE(""), &answered);
-	context->timeout = usual;
-	if (answered && (code == ERR_CONFLICT || code == ERR_TIMEOUT))
-		return FAIL_WITH(
-			EXIT_FAILED,
-			"the node stops, but its last writes to the store are only on its disk, so start it again "
-			"before you wipe it: %s",
-			context->error.text);
-	if (answered && code == 0 && context->last_reply.payload.size != 0)
-		fputs("No other replica of the store responds, so the last writes stay on this node's disk.\n", stderr);
-	return EXIT_DONE;
+	char cause[512] = "";
+	FILE *file = fopen(HANDOVER_FILE, "re");
+	if (file == NULL)
+		return EXIT_DONE;
+	cause[fread(cause, 1, sizeof cause - 1, file)] = '\0';
+	fclose(file);
+	print_error(
+		"the last writes to the store are only on this node's disk, so start it again before you wipe it: %s",
+		cause);
+	return strcmp(cause, HANDOVER_NO_PEER) == 0 ? EXIT_DONE : EXIT_FAILED;
 }
 
 /* Returns 0 if it is not known. The id in the lock file may be that of a container's namespace. */
@@ -90,15 +80,13 @@ int run_node_stop(struct context *context, const struct arguments *arguments)
 	if (directory == NULL || strstr(context->address, directory) != context->address)
 		return FAIL_WITH(EXIT_USAGE, "run this on the node's machine, with --data-dir and no --address; to "
 		                             "prevent accidents, CLUSTERD_DATA_DIR does not count");
-	char *replica = mem_format("%s/extensions/store/store.db", directory);
-	int code = lock_is_held(directory) && access(replica, F_OK) == 0 ? hand_over_store(context) : EXIT_DONE;
-	mem_free(replica);
 	if (chdir(directory) != 0 || access("lock", R_OK) != 0)
 		return FAIL_WITH(EXIT_FAILED,
 		                 "cannot read %s/lock: %s; name a node's data directory, as its user or root",
 		                 directory, strerror(errno));
 	pid_t daemon = find_daemon();
-	if (lock_is_held(".") && (daemon <= 0 || kill(daemon, SIGTERM) != 0))
+	bool was_running = lock_is_held(".");
+	if (was_running && (daemon <= 0 || kill(daemon, SIGTERM) != 0))
 		return FAIL_WITH(EXIT_FAILED,
 		                 "cannot signal the daemon of %s; stop it yourself, and repeat this for its tasks",
 		                 directory);
@@ -112,5 +100,5 @@ int run_node_stop(struct context *context, const struct arguments *arguments)
 	}
 	fprintf(stderr, "The node and its tasks have stopped. If it is a service, disable that, or it starts at the "
 	                "next boot.\n");
-	return code;
+	return was_running ? check_handover() : EXIT_DONE;
 }
