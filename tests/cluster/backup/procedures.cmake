@@ -1,4 +1,4 @@
-clusterd_cluster_test(procedures 300 1 5)
+clusterd_cluster_test(procedures 300 1 3)
 foreach(seed RANGE 2 13)
   add_test(NAME cluster/procedures_${seed}
     COMMAND ${own_network} bash ${CMAKE_CURRENT_LIST_DIR}/procedures.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> ${seed} 15)

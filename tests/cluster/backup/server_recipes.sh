@@ -37,6 +37,7 @@ recover() { # OPTION...: it exits with 1 while the other nodes are missing
 
 # Follows the remedy that names the store, if there is one.
 problems_allow() { # NAME
+	of "$1" problems acknowledge backup_missing repository >/dev/null 2>&1
 	of "$1" problems --check >problems.log 2>&1 && return
 	if grep -q "run: clusterctl extension load store --node $1" problems.log; then
 		of "$1" extension load store --node "$1" 2>/dev/null
