@@ -581,7 +581,7 @@ int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const 
 		noted = catalog_meta_set_number(machine->catalog, META_LAST_LENIENT_UNIT, machine->next_unit - 1);
 	if (noted == 0 && gains_bridge && machine->history_seq > 0)
 		noted = catalog_meta_set_number(machine->catalog, META_LAST_OLD_EVENT, machine->history_seq);
-	if (noted == 0 && gains_holds)
+	if (noted == 0 && gains_holds && (noted = machine_write_calls(machine, 0)) == 0)
 		noted = catalog_hold_all_failed(machine->catalog, machine->now);
 	if (noted != 0)
 		return error_set(error, noted, "the catalog cannot be written: %s", catalog_error(machine->catalog));

@@ -227,8 +227,11 @@ int retention_note_end(struct machine *machine, uint64_t id, bool has_failed)
 {
 	if (machine->version < FEATURE_HELD_FAILURES)
 		return 0;
-	if (has_failed)
-		return catalog_hold_failed(machine->catalog, id);
+	if (has_failed) {
+		/* The size of what is held includes its calls, and servers flush those at different moments. */
+		int code = machine_write_calls(machine, machine->code.links != LINKS_NONE ? 0 : id);
+		return code != 0 ? code : catalog_hold_failed(machine->catalog, id);
+	}
 	return machine->code.links != LINKS_NONE ? catalog_release_descendants(machine->catalog, id) : 0;
 }
 

@@ -290,6 +290,22 @@ int machine_flush_closed(struct machine *machine)
 	return code != 0 ? code : catalog_limit_rows(machine->catalog);
 }
 
+static int write_calls_from(struct machine *machine, const struct call *call, uint64_t instance)
+{
+	int code = 0;
+	for (; call != NULL && code == 0; call = LIST_NEXT(call, dirty_link)) {
+		if (instance == 0 || call->owner->id == instance)
+			code = call_flush(machine, call);
+	}
+	return code;
+}
+
+int machine_write_calls(struct machine *machine, uint64_t instance)
+{
+	int code = write_calls_from(machine, LIST_FIRST(&machine->dirty_calls), instance);
+	return code != 0 ? code : write_calls_from(machine, LIST_FIRST(&machine->kept_calls), instance);
+}
+
 int machine_flush_calls(struct machine *machine)
 {
 	int code = machine_flush_closed(machine);
