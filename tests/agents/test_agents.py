@@ -111,7 +111,7 @@ def test_a_kill_at_every_step_repeats_only_that_step(setup):
     assert setup.client.wait(instance, 180) == {"text": "All is done.", "tokens": 60}
     assert setup.model.calls == dict.fromkeys(labels, 2)  # The call that was killed, and the one that finished.
     assert setup.model.results == ["search worked", "weather worked", "pay worked"]
-    assert setup.text(instance).startswith("Turn 0Turn 0. ")
+    assert setup.text(instance) == "Turn 0. Turn 1. Turn 2. All is done."
     assert setup.text(instance, successful=True) == "Turn 0. Turn 1. Turn 2. All is done."
 
 

@@ -102,6 +102,7 @@ class OneNode(CodeTest):
                 follower.kill()
         self.assertEqual((follower.returncode, output), (0, b'two\n{"n": 3}\n'))
         self.assertEqual(errors, b"clusterctl: attempt 2 of call 1 replaces its earlier chunks\n")
+        self.assertEqual(self.node.ctl(*command[3:], "tokens").stdout, 'two\n{"n": 3}\n')
         printed = self.node.ctl(*command[3:], "tokens", "--after", "3", "-o", "json").stdout
         self.assertEqual(json.loads(printed), [{"position": 4, "ref": 1, "attempt": 2, "value": {"n": 3}}])
         self.assertEqual(json.loads(self.node.ctl(*command[3:], "-o", "json").stdout)[0]["chunks"], 4)

@@ -141,11 +141,11 @@ for (const [name, open] of Object.entries(PLACES)) {
       const chunks = await writer.stream("out");
       assert.deepEqual(
         chunks.map(({ position, ref, attempt, value }) => `${position} ${ref} ${attempt} ${value}`),
-        ["1 0 1 begin", "2 1 1 try 1", "3 1 2 try 2", "4 2 1 step", "5 0 1 end"],
+        ["1 0 1 begin", "3 1 2 try 2", "4 2 1 step", "5 0 1 end"],
       );
       assert.deepEqual(
         (await writer.stream("other")).map(({ value }) => value.n),
-        [1, 2],
+        [2],
       );
       assert.deepEqual(await writer.labelsNow(), { kept: "<b>", stage: "written" });
     });

@@ -58,7 +58,7 @@ test("the test kit knows several names", async () => {
 test("a closed stream ends its readers, who may omit failed attempts, and refuses writers", async () => {
   const id = await node.client.start(chat);
   const read = async (options) => (await collect(node.client.stream(id, "s", options))).map(({ value }) => value);
-  assert.deepEqual([await read({ successful: true }), await read()], [[2], [1, 2]]);
+  assert.deepEqual([await read({ successful: true }), await read()], [[2], [2]]);
   await node.client.signal(id, "bye");
   assert.match(String(await node.client.wait(id)), /"s" is closed.*cannot close a stream/s);
 });

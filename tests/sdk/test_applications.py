@@ -12,7 +12,7 @@ from support import SLOWNESS, until
 pytest_plugins = ["scenario_cluster"]
 
 WORDS = [
-    ["first", 1, 0, 1], ["try 1", 2, 1, 1], ["try 2", 3, 1, 2], ["a", 4, 2, 1], ["b\n\ndata: é", 5, 2, 1],
+    ["first", 1, 0, 1], ["try 2", 3, 1, 2], ["a", 4, 2, 1], ["b\n\ndata: é", 5, 2, 1],
     [{"last": True}, 6, 0, 1],
 ]
 ANSWERS = [1, ["refused", {"left": 0}], ["ended", None]]

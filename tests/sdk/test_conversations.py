@@ -173,6 +173,8 @@ def test_only_the_chunks_of_successful_attempts(client):
     instance = client.start(flaky)
     path = f"/v1/instances/{instance}/streams/s/chunks"
     until(lambda: client.transport.request("GET", path)["next"] == 6)
+    page = client.transport.request("GET", path)
+    assert [each["value"] for each in page["items"]] == ["own", "second", "lost", "held"]
     page = client.transport.request("GET", f"{path}?successful=true")
     assert [(each["position"], each["value"]) for each in page["items"]] == [(1, "own"), (3, "second")]
     assert (page["next"], page["more"], page["held"]) == (5, False, True)
@@ -182,5 +184,5 @@ def test_only_the_chunks_of_successful_attempts(client):
     assert [(chunk.position, chunk.value) for chunk in reader] == [(6, "held")]
     fork = client.fork(instance, from_ref=list(client.calls(instance))[-1]["ref"], force=True)
     for each in instance, fork:
-        assert values(client, each) == ["own", "first", "second", "unsaid", "lost", "held"]
+        assert values(client, each) == ["own", "second", "held"]
         assert values(client, each, successful=True) == ["own", "second", "held"]

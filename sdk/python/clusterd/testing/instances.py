@@ -163,8 +163,10 @@ class TestInstance(Generic[T]):
         return from_json(answers[0]["value"], type, "the reply")
 
     def stream(self, name: str) -> list[Chunk]:
-        """Returns the chunks that have been written to a stream so far."""
-        return list(self._instance.streams.get(name, []))
+        """Returns the chunks that have been written to a stream so far, without those of replaced attempts."""
+        streams = self._instance.streams
+        latest = dict(sorted((chunk.ref, chunk.attempt) for chunks in streams.values() for chunk in chunks))
+        return [chunk for chunk in streams.get(name, []) if chunk.attempt == latest[chunk.ref]]
 
     def _waits(self) -> str:
         return ", ".join(f"{each['op']} {each.get('name', '')}".strip() for each in self._instance.open.values())

@@ -49,7 +49,7 @@ export interface TestInstance<Result> {
    * @throws RequestError if it is refused or the instance ends first, and ClusterdError if nothing leads to a reply.
    */
   request<T = unknown>(name: string, value?: unknown, options?: { key?: unknown }): Promise<T>;
-  /** Returns the chunks that a stream has so far. */
+  /** Returns the chunks that a stream has so far, without those of replaced attempts. */
   stream<T = unknown>(name: string): Chunk<T>[];
   /** Cancels the instance, now or after `delayMs` of virtual time. */
   cancel(options?: { delayMs?: number }): void;
@@ -173,8 +173,13 @@ export class TestCluster {
         this.#world.later(delayMs, () => model.signal(name, key, copy));
       },
       request: (name, value = null, { key } = {}) => this.#request(model, name, key, value),
-      stream: <T>(name: string) =>
-        (model.streams.get(name) ?? []).map((chunk) => ({ ...chunk, value: unpack(chunk.value) as T })),
+      stream: <T>(name: string) => {
+        const latest = new Map<number, number>();
+        for (const { ref, attempt } of [...model.streams.values()].flat())
+          latest.set(ref, Math.max(attempt, latest.get(ref) ?? 0));
+        const chunks = (model.streams.get(name) ?? []).filter(({ ref, attempt }) => attempt === latest.get(ref));
+        return chunks.map((chunk) => ({ ...chunk, value: unpack(chunk.value) as T }));
+      },
       cancel: ({ delayMs = 0 } = {}) => this.#world.later(delayMs, () => model.cancel()),
       result: () => this.#result(model),
     });

@@ -390,9 +390,14 @@ static bool add_to_page(void *context, const struct catalog_chunks *row)
 	struct slice key;
 	struct slice value;
 	uint64_t attempt = EVERY_ATTEMPT;
-	int open = page->successful && row->ref != 0
-	                   ? chunks_successful_attempt(page->machine, page->instance, row->ref, &attempt)
-	                   : 0;
+	struct catalog_writer latest = {0};
+	int open = 0;
+	if (row->ref != 0 && page->successful)
+		open = chunks_successful_attempt(page->machine, page->instance, row->ref, &attempt);
+	else if (row->ref != 0)
+		open = catalog_writer_read(page->machine->catalog, page->instance, row->ref, &latest);
+	if (latest.turn != 0) /* Its earlier attempts are replaced. */
+		attempt = latest.attempt;
 	bool counts = attempt == EVERY_ATTEMPT || attempt == row->attempt;
 	if (open < 0 || (open == 1 && counts)) {
 		page->held = open;
