@@ -62,10 +62,10 @@ worker.workflow("Case", (ctx, { name, key, step = "step" }) =>
 
 worker.workflow("Other", (ctx, { key }) => ctx.run("step", () => database.transact(insert, { key })));
 
-async function inTransaction(end, write) {
+async function inTransaction(end, write, middleware) {
   const db = await pool.connect();
   await db.query("BEGIN");
-  await write(new Outbox(db, { codec }));
+  await write(new Outbox(db, { codec, middleware }));
   await db.query(end);
   db.release();
 }
@@ -77,6 +77,13 @@ const commands = {
     inTransaction("COMMIT", (outbox) =>
       outbox.start(hidden, { text: "secret".repeat(count) }, { key: `private-${count}` }),
     ),
+  traced() {
+    const client = ({ headers }, proceed) => (
+      (headers.traceparent = `00-${"1".repeat(32)}-${"2".repeat(16)}-01`),
+      proceed()
+    );
+    return inTransaction("COMMIT", (outbox) => outbox.start(notes, {}, { key: "notes-traced" }), [{ client }]);
+  },
   tables: () => database.createTables(),
   worker: () => worker.run(),
   relay: () => database.relay(new Client()),

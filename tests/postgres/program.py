@@ -1,5 +1,6 @@
 """The worker, the relay and the producer that test_postgres.py runs. program.js does the same in JavaScript."""
 
+import contextlib
 import datetime
 import os
 import signal
@@ -135,6 +136,18 @@ def write_notes():
         outbox.signal(clusterd.Key("notes-é/1"), "note", "end")
 
 
+class Traced(clusterd.Middleware):
+    @contextlib.contextmanager
+    def client(self, call):
+        call.headers["traceparent"] = f"00-{'1' * 32}-{'2' * 16}-01"
+        yield
+
+
+def write_traced():
+    with psycopg.connect() as connection:
+        Outbox(connection, middleware=[Traced()]).start(notes, key="notes-traced")
+
+
 def relay_until_input_ends():
     stop = threading.Event()
     threading.Thread(target=lambda: (sys.stdin.read(), stop.set())).start()
@@ -145,7 +158,7 @@ commands = {
     "tables": database.create_tables, "worker": worker.run, "produce": produce, "notes": write_notes,
     "private": write_private, "relay": lambda: database.relay(clusterd.Client()),
     "both": lambda: (threading.Thread(target=commands["relay"], daemon=True).start(), worker.run()),
-    "stoppable": relay_until_input_ends,
+    "stoppable": relay_until_input_ends, "traced": write_traced,
     "prune": lambda seconds: print(database.prune(clusterd.Client(), seconds)),
 }
 commands[sys.argv[1]](*map(int, sys.argv[2:]))

@@ -36,7 +36,7 @@ def database(server):
 
 
 @pytest.mark.parametrize("has_savepoint", [False, True])
-def test_rows_and_callbacks_agree_after_a_caught_error(database, has_savepoint, caplog):
+def test_rows_and_callbacks_agree_after_a_caught_error(database, has_savepoint):
     worker, called = clusterd.Worker(), []
 
     def work(_):
@@ -50,11 +50,11 @@ def test_rows_and_callbacks_agree_after_a_caught_error(database, has_savepoint, 
         database.transact(work, key=str(has_savepoint))
 
     for _ in range(2):
-        Simulation(worker).run(pay)
+        with contextlib.nullcontext() if has_savepoint else pytest.raises(clusterd.WorkflowError, match="for rollback"):
+            Simulation(worker).run(pay)
     with connection.cursor() as cursor:
         cursor.execute("SELECT count(*) FROM payment WHERE has_savepoint = %s", [has_savepoint])
-        assert cursor.fetchone()[0] == len(called) == 1
-    assert ("marked for rollback" in caplog.text) != has_savepoint
+        assert cursor.fetchone()[0] == len(called) == has_savepoint
 
 
 def test_a_caught_error_of_the_server_commits_nothing_and_runs_no_callback(database):
@@ -99,7 +99,8 @@ def test_a_transaction_that_a_task_leaves_open_does_not_take_in_later_writes(dat
     def execute(statement: str) -> None:
         connection.cursor().execute(statement)
 
-    for statement in "BEGIN; CREATE TABLE abandoned ()", "CREATE TABLE saved ()":
-        Simulation(worker).run(execute, statement)
+    with pytest.raises(clusterd.WorkflowError, match="left a transaction open"):
+        Simulation(worker).run(execute, "BEGIN; CREATE TABLE abandoned ()")
+    Simulation(worker).run(execute, "CREATE TABLE saved ()")
     connection.close()
     assert {"abandoned", "saved"} & set(connection.introspection.table_names()) == {"saved"}

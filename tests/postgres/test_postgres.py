@@ -16,6 +16,7 @@ from support import until
 
 TRANSFERS = int(os.environ.get("TRANSFERS", 2000))
 ROUNDS = 10
+TRACEPARENT = f"00-{'1' * 32}-{'2' * 16}-01"
 STATES = "SELECT state FROM clusterd_outbox ORDER BY id"
 
 
@@ -60,6 +61,17 @@ def test_transfers_commit_once_under_kills(system):
     entries = system.column("SELECT id FROM ledger ORDER BY n")
     results = sorted((each["args"]["n"], each["result"]) for each in client.instances(workflow="Transfer"))
     assert results == [(n, [entry, [0, 1] if n % 2 else []]) for n, entry in zip(numbers, entries)]
+
+
+def test_a_row_carries_its_trace_context(system):
+    system.start_worker()
+    system.run("traced")
+    system.start("relay", CLUSTERD_TOKEN=system.relay_token())
+    assert settled(system) == ["delivered"]
+    assert TRACEPARENT in str(list(system.client.history(Key("notes-traced"))))
+    system.connection.execute("ALTER TABLE clusterd_outbox DROP COLUMN traceparent")  # As release 0.10 has made it.
+    Outbox(system.connection).signal(Key("notes-traced"), "note", "end")
+    assert system.client.wait(Key("notes-traced"), 120) == []
 
 
 def test_results_and_keys(system):
@@ -160,6 +172,10 @@ def test_late_commits_and_refusals(system):
     outbox.signal(Key("notes-2"), "note", "early")
     assert settled(system)[2:] == ["refused", "delivered", "delivered"]
     assert "nobody" in system.column("SELECT error FROM clusterd_outbox WHERE state = 'refused'")[0]
+    problems = "SELECT 1 FROM problem WHERE kind = 'outbox_undelivered'"
+    until(lambda: system.client.sql(problems))
+    system.connection.execute("DELETE FROM clusterd_outbox WHERE state = 'refused'")
+    until(lambda: not system.client.sql(problems))
     system.run("tables")  # It does not wait for the open transaction.
     slow.commit()
     outbox.signal(Key("notes-2"), "note", "end")
@@ -270,10 +286,10 @@ def test_rows_that_a_restore_has_lost(system, tmp_path):
     assert settled(system)[2:] == ["lost", "lost", "delivered", "refused"]
     problems = "SELECT cause FROM problem WHERE kind = 'outbox_undelivered'"
     admin = Client(url, Cluster(tmp_path).line("new", "token"))
-    until(lambda: [row["cause"][-3:] for row in admin.sql(problems)] == [": 2"])
+    until(lambda: [row["cause"][-3:] for row in admin.sql(problems)] == [": 3"])
     system.connection.execute(next(line for line in log.read_text().splitlines() if "UPDATE" in line))
-    until(lambda: not admin.sql(problems))
     assert settled(system)[2:5] == ["delivered", "refused", "delivered"]
+    until(lambda: [row["cause"][-3:] for row in admin.sql(problems)] == [": 2"])
     until(lambda: "row 4 of clusterd_outbox is refused: the later row 5" in log.read_text())
     system.connection.execute("UPDATE clusterd_outbox SET state = 'pending' WHERE id = 4")
     assert settled(system)[3] == "refused"

@@ -386,7 +386,7 @@ void rule_outbox(struct problem_list *list, struct slice key, struct slice value
 	const char *name = (const char *)memmem(key.data, key.size, OUTBOX_KEY_PREFIX, strlen(OUTBOX_KEY_PREFIX)) +
 	                   strlen(OUTBOX_KEY_PREFIX);
 	problem_add(list, PROBLEM_OUTBOX_UNDELIVERED, (struct slice){name, key.size - (size_t)(name - key.data)},
-	            "rows of this database's outbox that are 'lost' or 'unknown': %.*s", SLICE_ARGS(value));
+	            "rows of this database's outbox that are 'refused', 'lost' or 'unknown': %.*s", SLICE_ARGS(value));
 }
 
 void rule_cluster(struct problem_list *list, bool paused, msec time_ahead)
