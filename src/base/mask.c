@@ -17,12 +17,14 @@ struct state {
 	uint32_t fallback; /* the state of the longest proper suffix */
 	uint32_t depth;
 	uint32_t match; /* the size of the longest pattern that ends here, or 0 */
+	uint32_t value; /* the index of the value from which that pattern comes */
 	unsigned char byte;
 };
 
 struct mask {
 	uint32_t references;
 	uint32_t longest;
+	uint32_t adding;     /* the index of the value whose patterns are being added */
 	uint32_t first[256]; /* the children of the root */
 	struct state *states;
 	size_t count;
@@ -49,6 +51,7 @@ struct mask_stream {
 	struct range *ranges; /* ascending, and without overlaps */
 	size_t range_count;
 	size_t range_capacity;
+	int found; /* see mask_stream_found */
 };
 
 static uint32_t child_of(const struct mask *mask, uint32_t state, unsigned char byte)
@@ -87,6 +90,7 @@ static void add_pattern(struct mask *mask, struct slice pattern)
 		state = child;
 	}
 	mask->states[state].match = (uint32_t)pattern.size;
+	mask->states[state].value = mask->adding;
 	if (pattern.size > mask->longest)
 		mask->longest = (uint32_t)pattern.size;
 }
@@ -124,8 +128,10 @@ static void link_fallbacks(struct mask *mask)
 		for (uint32_t child = states[parent].child; child != ROOT; child = states[child].sibling) {
 			if (parent != ROOT)
 				states[child].fallback = next_state(mask, states[parent].fallback, states[child].byte);
-			if (states[child].match == 0)
+			if (states[child].match == 0) {
 				states[child].match = states[states[child].fallback].match;
+				states[child].value = states[states[child].fallback].value;
+			}
 			queue[tail++] = child;
 		}
 	}
@@ -140,6 +146,7 @@ struct mask *mask_create(const struct slice *values, size_t count)
 	mask->states = mem_zero(sizeof *mask->states);
 	mask->count = mask->capacity = 1;
 	for (size_t i = 0; i < count; i++) {
+		mask->adding = (uint32_t)i;
 		add_pattern(mask, values[i]);
 		add_lines(mask, values[i]);
 		add_escaped(mask, values[i]);
@@ -161,6 +168,7 @@ struct mask_stream *mask_stream_create(struct mask *mask)
 	struct mask_stream *stream = mem_zero(sizeof *stream);
 	mask->references++;
 	stream->mask = mask;
+	stream->found = -1;
 	stream->origins = mem_array(mask->longest, sizeof *stream->origins);
 	return stream;
 }
@@ -189,10 +197,13 @@ static void add_match(struct mask_stream *stream, uint64_t start)
 
 /* Returns the size of the match that ends with this byte, or 0. The new state is one from which a pattern continues, so
  * that nothing is held back after a complete match. */
-static uint32_t advance(const struct mask *mask, uint32_t *state, unsigned char byte)
+static uint32_t advance(struct mask_stream *stream, uint32_t *state, unsigned char byte)
 {
+	const struct mask *mask = stream->mask;
 	uint32_t next = next_state(mask, *state, byte);
 	uint32_t match = mask->states[next].match;
+	if (match != 0)
+		stream->found = (int)mask->states[next].value;
 	while (next != ROOT && mask->states[next].child == ROOT)
 		next = mask->states[next].fallback;
 	*state = next;
@@ -207,7 +218,7 @@ static uint64_t origin_of_last(const struct mask_stream *stream, uint32_t count)
 static void take_decoded(struct mask_stream *stream, unsigned char byte, uint64_t origin)
 {
 	stream->origins[stream->origin_count++ % stream->mask->longest] = origin;
-	uint32_t match = advance(stream->mask, &stream->decoded, byte);
+	uint32_t match = advance(stream, &stream->decoded, byte);
 	if (match != 0)
 		add_match(stream, origin_of_last(stream, match));
 }
@@ -320,7 +331,7 @@ void mask_stream_write(struct mask_stream *stream, struct slice bytes, struct bu
 		bool idle = stream->raw == ROOT && stream->decoded == ROOT && stream->escape_size == 0;
 		if (idle && mask->first[byte] == ROOT && byte != '\\')
 			continue;
-		uint32_t match = advance(mask, &stream->raw, byte);
+		uint32_t match = advance(stream, &stream->raw, byte);
 		if (match != 0)
 			add_match(stream, stream->offset - match);
 		decode(stream, (char)byte);
@@ -349,14 +360,21 @@ void mask_stream_end(struct mask_stream *stream, struct buffer *out)
 	stream->escape_size = 0;
 }
 
-void mask_text(struct mask *mask, struct slice text, struct buffer *out)
+int mask_stream_found(const struct mask_stream *stream)
+{
+	return stream != NULL ? stream->found : -1;
+}
+
+int mask_text(struct mask *mask, struct slice text, struct buffer *out)
 {
 	if (mask == NULL) {
 		buffer_append_slice(out, text);
-		return;
+		return -1;
 	}
 	struct mask_stream *stream = mask_stream_create(mask);
 	mask_stream_write(stream, text, out);
 	mask_stream_end(stream, out);
+	int found = stream->found;
 	mask_stream_destroy(stream);
+	return found;
 }

@@ -7,9 +7,8 @@
 #include "base/buffer.h"
 
 #define MASK_REPLACEMENT "***"
-/* For an error about a result that contains the replacement. */
-#define MASKING_HINT \
-	" (it contains " MASK_REPLACEMENT ": masking a secret, or one line of a secret, may have broken it)"
+/* This starts the error of an attempt whose result has a secret. From it, the state machine knows not to retry. */
+#define SECRET_IN_RESULT "its result contains the secret "
 #define MASK_LINE_MIN 8 /* bytes, without the white space around the line */
 
 struct mask;
@@ -18,8 +17,8 @@ struct mask_stream;
 /* The values are copied. Empty ones are ignored. */
 struct mask *mask_create(const struct slice *values, size_t count);
 void mask_release(struct mask *mask); /* It lives on while it has streams. NULL is fine. */
-/* Appends the masked text. With a NULL mask, the text is appended unchanged. */
-void mask_text(struct mask *mask, struct slice text, struct buffer *out);
+/* Appends the masked text. With a NULL mask, the text is appended unchanged. Returns as mask_stream_found. */
+int mask_text(struct mask *mask, struct slice text, struct buffer *out);
 
 struct mask_stream *mask_stream_create(struct mask *mask);
 void mask_stream_destroy(struct mask_stream *stream); /* NULL is fine. */
@@ -29,5 +28,8 @@ void mask_stream_write(struct mask_stream *stream, struct slice bytes, struct bu
 struct mask_stream *mask_stream_switch(struct mask_stream *take_stream, struct mask *mask, struct buffer *out);
 /* Appends what was held back. Call it at the end of the output. */
 void mask_stream_end(struct mask_stream *stream, struct buffer *out);
+
+/* The index of a value that the stream has replaced, or -1 if it has replaced none. NULL is fine. */
+int mask_stream_found(const struct mask_stream *stream);
 
 #endif

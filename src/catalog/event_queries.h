@@ -13,7 +13,8 @@
 	"replied", "refused", "unanswered", "redelivered", "reply_warning", "queue_warning", "step_warning", \
 	"attempt_failed", "attempt_lost", "call_failed", "call_cancelled", "cancelling", "child", \
 	"published", "restarted", "cancel_raised", "blocked", "journal_warning", "signal_warning", "child_warning", \
-	"signal_unhandled", "result", "failed", "cancelled", "terminated", "no_result", "runaway", "overflow"
+	"signal_unhandled", "signal_returned", \
+	"result", "failed", "cancelled", "terminated", "no_result", "runaway", "overflow"
 
 #define EVENTS_OF_ONE "SELECT " EVENT_COLUMNS " FROM pi_event WHERE seq > ?1 AND instance = ?2 ORDER BY seq"
 

@@ -85,9 +85,13 @@ static int ask_started(struct clusterd_client *client, struct message *message, 
 		return code;
 	if (ret_id != NULL)
 		*ret_id = clusterd_reply_instance(reply);
-	clusterd_reply_warning(reply, error);
+	struct error refusal;
+	if ((code = check_same_start(reply->response, &refusal)) != 0)
+		client_say(error, &refusal);
+	else
+		clusterd_reply_warning(reply, error);
 	clusterd_reply_destroy(reply);
-	return 0;
+	return code;
 }
 
 /* --- definitions --------------------------------------------------------------------------------------------------- */

@@ -88,10 +88,12 @@ static int find_kept_failures(const struct node *node, struct problem_list *list
 	return code;
 }
 
-static void take_unhandled(void *list, struct slice workflow, uint64_t instance)
+static void take_unhandled(void *list, struct slice workflow, uint64_t instance, uint64_t signals)
 {
 	problem_add(list, PROBLEM_SIGNAL_UNHANDLED, workflow,
-	            "workflow %" PRIu64 " has completed without handling a signal that it had accepted", instance)
+	            "workflow %" PRIu64
+	            " has completed without handling a signal that it had accepted; such signals so far: %" PRIu64,
+	            instance, signals)
 		->instance = instance;
 }
 

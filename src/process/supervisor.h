@@ -32,6 +32,7 @@
 #include <stdint.h>
 
 #define SUPERVISOR_INPUT_READ "input-read"
+#define SUPERVISOR_MASKED_VARIABLE "stdout-masked" /* This file names a variable whose value was masked on stdout. */
 
 /* First in main(): when this process is to be the starter (and so the supervisors), does not return. */
 void supervisor_main(int argc, char **argv);

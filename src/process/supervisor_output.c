@@ -143,8 +143,27 @@ bool output_take(struct output *output)
 	return true;
 }
 
+/* Call it before the mask is replaced. Masking may have changed a step's result, which the daemon must know. */
+static void note_masked(struct output *output)
+{
+	int found = output->masked_names.size != 0 ? mask_stream_found(output->mask) : -1;
+	const char *name = output->masked_names.data;
+	for (int i = 0; i < found; i++)
+		name += strlen(name) + 1;
+	int file = found >= 0 ? open(SUPERVISOR_MASKED_VARIABLE, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600) : -1;
+	if (file >= 0) {
+		dprintf(file, "%s", name);
+		close(file);
+	}
+	buffer_finish(&output->masked_names);
+}
+
 void outputs_mask(struct output *outputs, size_t count, char *const *entries, uint32_t entry_count, const char *token)
 {
+	note_masked(&outputs[0]);
+	for (uint32_t i = 0; i < entry_count; i++)
+		buffer_format(&outputs[0].masked_names, "%.*s%c", (int)strcspn(entries[i], "="), entries[i], '\0');
+	buffer_append(&outputs[0].masked_names, "CLUSTERD_TOKEN", sizeof "CLUSTERD_TOKEN");
 	struct slice *values = mem_array(entry_count + 1, sizeof *values);
 	for (uint32_t i = 0; i < entry_count; i++)
 		values[i] = slice_of(strchr(entries[i], '=') + 1);
@@ -190,6 +209,7 @@ void output_end(struct output *output)
 	mask_stream_end(output->mask, &rest);
 	output_keep(output, rest.data, rest.size);
 	buffer_finish(&rest);
+	note_masked(output);
 	mask_stream_destroy(output->mask);
 	output->mask = NULL;
 }

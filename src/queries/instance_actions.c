@@ -12,6 +12,7 @@
 static void fill_retry(void *body, const struct action_options *options)
 {
 	((Clusterd__Wire__Retry *)body)->same_versions = options->same_versions;
+	((Clusterd__Wire__Retry *)body)->force = options->force;
 }
 
 static void fill_move(void *body, const struct action_options *options)

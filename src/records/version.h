@@ -207,6 +207,8 @@ enum {
 	FEATURE_KAFKA_BRIDGE = 12,    /* Deletions fill unpublished_event, and `meta` has last_old_event. */
 	FEATURE_HELD_FAILURES = 12,   /* Retention leaves failed instances; see catalog/tables/held.h. */
 	FEATURE_LASTING_KEYS = 12,    /* No count deletes a key that a user has chosen. */
+	FEATURE_SETTLED_ENDS = 12,    /* An accepted signal or start is handled, refused or reported. */
+	FEATURE_FORCED_RETRIES = 12,  /* The command `fail` names the failures that ended it, and their handlers. */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

@@ -3,6 +3,7 @@
 #ifndef CLUSTERD_WIRE_START_H
 #define CLUSTERD_WIRE_START_H
 
+#include "base/error.h"
 #include "proto/wire.pb-c.h"
 
 #include <stdbool.h>
@@ -16,5 +17,7 @@ bool start_has_options(const Clusterd__Wire__Start *start);
 /* Makes `start`, whose fields are all set, the body of the request. */
 void start_attach(Clusterd__Wire__Request *request, Clusterd__Wire__Start *start);
 bool start_has_reuse_options(const Clusterd__Wire__Start *start);
+/* Fails with ERR_REUSED if the key of a start or dispatch was first used with other arguments or another queue. */
+int check_same_start(const Clusterd__Wire__Response *response, struct error *error);
 
 #endif

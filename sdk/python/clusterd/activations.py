@@ -175,6 +175,7 @@ class Workflows:
             if "lineage" not in execution.origin:
                 execution.origin = {**origin_of(assignment), **execution.origin}
             execution.log, execution.origin["retried"] = call.log, activation.get("retried")
+            execution.origin["is_old"] = "version" not in activation
             while outcomes and outcomes[-1]["seq"] > activation["until"]:
                 outcomes.pop()
             await job.deliver(execution, outcomes or [])

@@ -25,7 +25,7 @@ def note_source(error: BaseException, operation: Operation[Any]) -> None:
     vars(error)[SOURCE] = "detached" if is_detached else operation.op, operation.ref
 
 
-def _source(error: BaseException) -> tuple[str, int]:
+def source_of(error: BaseException) -> tuple[str, int]:
     return getattr(error, SOURCE, ("", 0))
 
 
@@ -36,7 +36,7 @@ class Closing:
         self.op, self._members, self._text = op, members, text
         # The outcome of a start is that of its child. Only `identify` tells whether the cluster has made that child.
         detached = {ref for ref, each in execution.open.items() if each.op == "start" and not each.works}
-        detached.update(ref for kind, ref in map(_source, execution.loop.unseen_errors()) if kind == "detached")
+        detached.update(ref for kind, ref in map(source_of, execution.loop.unseen_errors()) if kind == "detached")
         self._checks = {ref: execution.issue("identify", "identify", {"child": ref}) for ref in sorted(detached)}
         for check in self._checks.values():
             check.dismissed = True
@@ -53,7 +53,7 @@ class Closing:
     def end(self, execution: Execution) -> None:
         refused_sends = set()
         for error in execution.loop.unseen_errors():
-            kind, ref = _source(error)
+            kind, ref = source_of(error)
             if kind == "send":
                 refused_sends.add(ref)
             elif kind == "detached":

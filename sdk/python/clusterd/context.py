@@ -17,7 +17,7 @@ from .asyncio_private import running_loop
 from .attempt_context import function_variables
 from .calls import Call, current_call, running_call
 from .closures import Capture
-from .definitions import Arguments, Target, target_of
+from .definitions import Arguments, Target, signal_type, target_of
 from .loop import dismiss, end_of, pass_on
 from .operations import Child, Pending, Wait, ask
 from .requests import Request
@@ -413,8 +413,8 @@ class Context:
 
         Args:
             name: The name of the signal.
-            type: The type to convert its value to. Default: plain JSON. A signal that does not fit is dropped with a
-                line in the log, and the wait continues.
+            type: The type to convert its value to. Default: plain JSON. While the wait is open, the cluster refuses a
+                signal of another JSON type. Any other that does not fit is reported as unhandled, and the wait goes on.
             key: Take only a signal that was sent with this key.
             timeout: In seconds or as a timedelta. Default: no limit.
 
@@ -422,7 +422,9 @@ class Context:
             An operation that gives the value. It raises TimeoutError after `timeout`.
         """
         shown = None if type is Any else describe_hint(type)[:256]
-        return self._issue("signal", name, type, key=to_json(key), timeout_ms=optional_ms(timeout), value_type=shown)
+        accepts = None if type is Any or self._execution.is_cluster_old else signal_type(type)
+        members = {"key": to_json(key), "timeout_ms": optional_ms(timeout), "value_type": shown, "accepts": accepts}
+        return self._issue("signal", name, type, **members)
 
     @overload
     def request(

@@ -297,11 +297,13 @@ def _type(hint: Any, enclosing: tuple[Any, ...]) -> Any:
     raise TypeError(f"{name} has no JSON form; use a dataclass, plain data or register_converter")
 
 
-def has_json_form(hint: Any) -> bool:
+def signal_type(hint: Any) -> Any:
+    """Returns the type against which the cluster checks a signal, or None if any JSON may fit."""
     try:
-        return bool(_type(hint, ()))
+        declared = _type(hint, ())
     except (TypeError, ValueError, NameError):
-        return False
+        return None
+    return None if declared == "json" else declared
 
 
 def loose_declaration(declared: dict[str, Any]) -> dict[str, Any]:

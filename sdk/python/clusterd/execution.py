@@ -16,24 +16,25 @@ import hashlib
 import weakref
 from typing import Any, Callable, Iterator, Mapping, NamedTuple, Sequence
 
-from . import decoding, defaults, differences, failures, mistakes
+from . import decoding, defaults, differences, failures, mistakes, retrying
 from .asyncio_private import running_loop
 from .calls import running_call
 from .cancellation import Cancellation
 from .closing import Closing, note_source
 from .comparison import Comparison, dropped_member
 from .context import Context
-from .definitions import Definition, has_json_form
-from .errors import Blocked, NondeterminismError, describe, leaves, storable
+from .definitions import Definition
+from .errors import Blocked, NondeterminismError, describe, storable
 from .json_text import encode, encode_value
 from .logs import Log, current_log
-from .loop import HANDLED, Loop, Task, handling, nondeterminism, note_handling
+from .loop import Loop, Task, handling, nondeterminism, note_handling
 from .messages import checked_message
 from .middleware import around_workflow
 from .mismatches import CLIENT_WRITE, calling_line, label, waiting_line
 from .operations import Operation, Wait, encode_command
 from .records import ATOMS
 from .requests import Request
+from .retrying import FAILED_AT, Aftermath
 from .roundtrip import to_checked_json
 from .settings import InitialDecimals
 from .streams import Written
@@ -46,7 +47,6 @@ Entry = Mapping[str, Any]
 EFFECTS = ("run", "call", "start", "send", "ask")
 TRACED = ("start", "send", "ask")
 WARNINGS = 100
-FAILED_AT = "_clusterd_failed_at"
 
 
 class Command(NamedTuple):
@@ -71,7 +71,8 @@ class Execution:
         "may_start", "unconfirmed", "users", "schedule", "_recorded", "_optional", "first_deliveries", "_cancellation",
         "has_journal", "_cancel_comes", "_stopped_seq", "_moved_on", "_early", "_overtaken_at", "_rehearsal",
         "_stretch", "_first_ref", "next_ref", "_started_ms", "_settled", "_draws", "_last_draw", "_seed", "source",
-        "_changes", "_main", "_blocked", "_warned", "_finished", "_must_unwind", "_closing", "__weakref__",
+        "_changes", "_main", "_blocked", "_warned", "_finished", "_must_unwind", "_aftermath",
+        "_closing", "__weakref__",
     )
 
     def __init__(self, definition: Definition, instance: int, journal: Sequence[Entry] = ()) -> None:
@@ -141,6 +142,7 @@ class Execution:
         self._warned: set[str] = set()
         self._finished = False  # The function itself has ended, in a new outcome.
         self._must_unwind = False
+        self._aftermath: Aftermath | None = None
         self._closing: Closing | None = None
 
     # For the driver
@@ -149,6 +151,11 @@ class Execution:
     def stretch(self) -> Watch | None:
         """The latest stretch of the function's execution."""
         return (self._rehearsal or self)._stretch
+
+    @property
+    def is_cluster_old(self) -> bool:
+        """Whether it has a server of release 0.10."""
+        return bool(self.origin.get("is_old"))
 
     @property
     def replaying(self) -> bool:
@@ -228,9 +235,7 @@ class Execution:
             if operation.op in EFFECTS and (self.ended or operation.cancelled()):
                 self.warn(f"the cancellation stopped \"{operation.name}\" before it began")
         while self.abandoned:
-            if self.taken.pop((wait := self.abandoned.pop(0)).ref, None):
-                mistakes.warn_of_signal(self, wait.name)
-                self.reply(wait.request, {"error": "the workflow stopped waiting for it", "type": "NoReply"})
+            self.abandoned.pop(0).leave_unread()
         if self._closing and not self.ended and self._closing.is_due(self):
             self._closing.end(self)
         self._report_tasks()
@@ -383,7 +388,8 @@ class Execution:
             before = self.next_ref
             await generator.aclose()
             if self.next_ref != before:
-                note_handling()
+                for ref in range(before, self.next_ref):
+                    note_handling(self.loop, ref)
                 self.warn(f"the generator {generator.__name__} was left unfinished, so its clean-up waited for the "
                           "end of the function; call its aclose(), or use contextlib.aclosing")
 
@@ -392,20 +398,10 @@ class Execution:
             return
         # Failing cancels what is open anyway, and a retry can undo that.
         self.commands = [each for each in self.commands if each.op != "cancel" or each.seq <= self._settled]
-        more = failures.members_of(error)
-        self.end("fail", {
-            **describe(error), "settled": self._settled, "compensated": self._has_compensated(error, set()),
-            **more,
-        })
-
-    def _has_compensated(self, error: BaseException | None, seen: set[int]) -> bool:
-        if error is None or id(error) in seen:
-            return False
-        seen.add(id(error))
-        if hasattr(error, FAILED_AT):
-            return bool(getattr(error, FAILED_AT) <= self._settled)
-        related = [error.__cause__ or error.__context__, *leaves(error)]
-        return hasattr(error, HANDLED) or any(self._has_compensated(each, seen) for each in related)
+        more = retrying.members(error, self._aftermath, self._settled)
+        if self.is_cluster_old:
+            more = {"compensated": more["compensated"] or getattr(error, FAILED_AT, self.seq + 1) <= self._settled}
+        self.end("fail", {**describe(error), "settled": self._settled, **more, **failures.members_of(error)})
 
     def _finish(self, op: str, members: Mapping[str, Any], text: bytes = b"") -> None:
         """Like `end`, but first settles what the function has begun."""
@@ -423,6 +419,8 @@ class Execution:
             self._finished = True
             if self.open:
                 mistakes.report_clean_ups(self)
+            for wait in [each for each in self.taken.values() if each.observed and op != "fail"]:
+                wait.leave_unread()
             if op == "restart":
                 self._cancel_waits()
             elif (self.open or self.taken) and op != "fail":
@@ -470,6 +468,7 @@ class Execution:
                         self.log.write(f"warning: {unclear}")
                     self.taken[operation.ref], operation.observed = operation, operation.listeners > 0
                     operation.request = outcome.get("request")
+                    operation.is_flag = data is None and not operation.replies
                     value = Request(self, outcome, value, name) if operation.replies else value
                 operation.set_result(value)
                 return
@@ -485,7 +484,8 @@ class Execution:
                 elif refusal is None and self.seq <= self.after:
                     decoding.note_misfit(self, f"the replay {mark}{mistake}")
                 self.reply(outcome.get("request"), {"error": describe(mistake)["error"], "type": "TypeError"})
-                self._wait_again(operation, "request" not in outcome and not has_json_form(operation.hint))
+                may_report = bool(operation.name) or not self.is_cluster_old
+                self._wait_again(operation, may_report and "request" not in outcome)
                 return
         else:
             failure = outcome["error"]
@@ -495,6 +495,7 @@ class Execution:
             note_source(error, operation)
             self.loop.note_failure(operation)
             setattr(error, FAILED_AT, self.seq)
+            self._aftermath = self._aftermath or Aftermath()
         operation.set_exception(error)
 
     def _note_interrupted(self, operation: Operation[Any]) -> None:
@@ -582,12 +583,16 @@ class Execution:
         self.next_ref += 1
         self._settled = self.seq
         if op != "changed":
-            note_handling()
+            note_handling(self.loop, ref)
             self.open[ref] = operation
+            if self._aftermath and operation.cleans_up:
+                self._aftermath.clean_ups.append((self.seq, ref))
 
     def cancel(self, operation: Operation[Any]) -> None:
         if self.ended or self.open.pop(operation.ref, None) is None:
             return
+        if self._aftermath:
+            self._aftermath.cancels.append((self.seq, operation.ref))
         if operation.issued_seq < self.seq and operation.works:
             self._stopped_seq, self._moved_on = self.seq, False
         if operation.issued_seq < self.seq and not self.cancelled:

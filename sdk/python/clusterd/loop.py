@@ -48,11 +48,19 @@ def nondeterminism(message: str) -> NondeterminismError:
     return NondeterminismError(message)
 
 
-def note_handling() -> None:
-    """Marks the exception whose `except` or `finally` block is starting work, which counts as compensating for it."""
-    error = sys.exc_info()[1]
-    if error is not None:
-        error.__dict__[HANDLED] = True
+def handled_error(loop: Loop) -> BaseException | None:
+    """The exception whose `except` or `finally` block is running, or has started the running task."""
+    return sys.exc_info()[1] or getattr(asyncio.current_task(loop), "handled_error", None)
+
+
+def note_handling(loop: Loop, ref: int) -> None:
+    """Notes an operation in each exception that is being handled."""
+    error = handled_error(loop)
+    for _ in range(CONTEXT_DEPTH):
+        if error is None:
+            break
+        error.__dict__.setdefault(HANDLED, []).append(ref)
+        error = error.__context__
 
 
 def handling(loop: Loop) -> tuple[bool, bool]:
@@ -157,6 +165,7 @@ class Future(asyncio.Future[T]):
 
 class Task(Future[T], asyncio.Task[T]):
     handling = False, False
+    handled_error: BaseException | None = None
     signal: str | None = None  # The name of the last signal that it has received.
     gather_callback: Any = None
 
@@ -306,8 +315,7 @@ class Loop(BareLoop):
         task = self.start(_await(coroutine) if asyncio.isfuture(coroutine) else coroutine, **options)
         if asyncio.isfuture(coroutine):  # An operation. Cancelling the task must reach it even before the task starts.
             task.add_done_callback(lambda _: coroutine.cancel())
-        note_handling()
-        task.handling = handling(self)
+        task.handling, task.handled_error = handling(self), handled_error(self)
         return task
 
     def start(self, coroutine: Any, **options: Any) -> Task[Any]:

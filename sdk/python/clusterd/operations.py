@@ -10,6 +10,7 @@ import sys
 import types
 from typing import TYPE_CHECKING, Any, Callable, Coroutine, Generator, Mapping, TypeVar
 
+from . import mistakes
 from .asyncio_private import GATHER, is_relay
 from .closures import Capture
 from .json_text import encode_value
@@ -106,6 +107,7 @@ class Wait(Operation[T]):
     observed = False  # The function may have reacted to its outcome, so a replay needs that.
     abandoned = False  # It was cancelled after it had ended.
     replies = False  # It gives a Request, so the function replies by itself.
+    is_flag = False  # Its signal has no value, so to observe it is to read it.
     listeners = 0  # The number of its callbacks.
     request: Any = None  # The id of the request that it took.
 
@@ -148,6 +150,18 @@ class Wait(Operation[T]):
             self.abandoned = True
             self._execution.abandoned.append(self)
         return super().cancel(msg)
+
+    def leave_unread(self) -> None:
+        """Returns its signal to the queue, unless the function has read it. The journal keeps the outcome."""
+        execution = self._execution
+        if self.is_flag and self.observed:
+            self._hand_over()
+        if execution.taken.pop(self.ref, None):
+            if execution.is_cluster_old:
+                mistakes.warn_of_signal(execution, self.name)
+                execution.reply(self.request, {"error": "the workflow stopped waiting for it", "type": "NoReply"})
+            else:
+                execution.tell("unread", {"ref": self.ref})
 
     def give_back(self) -> None:
         """Returns its signal to the queue. The journal loses the outcome, so become what a replay has: an open wait."""

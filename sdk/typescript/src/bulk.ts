@@ -53,6 +53,7 @@ interface Page {
 const OPTIONS: Partial<Record<BulkAction, string[]>> = {
   signal: ["signal", "idempotencyKey"],
   fork: ["fromRef", "force"],
+  retry: ["force"],
 };
 
 export async function bulk(

@@ -556,10 +556,11 @@ export class Client extends Transfers {
 
   /**
    * Continues a failed instance from the calls that failed.
-   * @throws ApiError "conflict" if it has not failed, or has already compensated.
+   * @throws ApiError "conflict" if it has not failed or, without `force`, if it has handled its failure.
    */
-  retry(instance: InstanceId): Promise<void> {
-    return this.#control(instance, "retry");
+  async retry(instance: InstanceId, options: { force?: boolean } = {}): Promise<void> {
+    checkOptions("retry()", options, ["force"]);
+    await this.#post(route`/v1/instances/${idOf(instance)}/retry`, { force: options.force });
   }
 
   /**

@@ -14,10 +14,15 @@ const CAUSE_CHARACTERS = 1000;
 const CLASSES_LABEL = "\nNot retried, as an instance of: ";
 const INHERITED_NAMES = /^(|Type|Range|Syntax|Reference|Eval|URI|Aggregate|NonRetryable|Retryable)Error$/;
 
-/** While a workflow function runs, `now` increases with each of its operations. Otherwise it is 0. */
-export const errorClock = { now: 0 };
+/** While a workflow function runs, `now` increases with each of its operations, and `turn` names its outcome. */
+export const errorClock = { now: 0, turn: 0 };
 const originalClasses = new WeakMap<object, string[]>();
-const createdAt = new WeakMap<object, number>();
+const createdAt = new WeakMap<object, typeof errorClock>();
+
+/** Notes the moment from which code has an error. Without `isSeen`, that is yet to come. */
+export function noteBirth(error: unknown, isSeen: boolean): void {
+  if (errorClock.now && isError(error)) createdAt.set(error, isSeen ? { ...errorClock } : { now: Infinity, turn: 0 });
+}
 
 /** Base class of the errors that the client throws. */
 export class ClusterdError extends Error {
@@ -27,7 +32,7 @@ export class ClusterdError extends Error {
     super(message, options);
     // A program's own subclass may have more options.
     if (NAMES.has(new.target)) checkCall("new", "ClusterdError", arguments);
-    if (errorClock.now) createdAt.set(this, errorClock.now);
+    noteBirth(this, true);
   }
 }
 
@@ -95,7 +100,7 @@ export class NonRetryableError extends Error {
     super(message, options);
     if (new.target === NonRetryableError) checkCall("new", "NonRetryableError", arguments);
     if (options?.details !== undefined) this.details = options.details;
-    if (errorClock.now) createdAt.set(this, errorClock.now);
+    noteBirth(this, true);
   }
 
   /** A StepError also counts as an instance of the classes of its step's NonRetryableError. They match by name. */
@@ -259,16 +264,16 @@ const NAMES = new Map<unknown, string>(
   }).map(([name, type]) => [type, name]),
 );
 
-/** Whether this error or one of its causes is an error of this package that is older than a reading of `errorClock`. */
-export function wasCreatedBefore(thrown: unknown, now: number): boolean {
+/** Yields this error and its causes, as far as they are errors of this package, with their readings of `errorClock`. */
+export function* birthsOf(thrown: unknown): Generator<[Error, typeof errorClock]> {
   const errors = new Set([thrown]);
   for (const error of errors) {
     if (!isError(error)) continue;
-    if ((createdAt.get(error) ?? now) < now) return true;
+    const birth = createdAt.get(error);
+    if (birth) yield [error, birth];
     errors.add(error.cause);
     if (error instanceof AggregateError) for (const one of error.errors) errors.add(one);
   }
-  return false;
 }
 
 export interface Description {

@@ -49,7 +49,7 @@ export const SIGNATURES = {
     signal: [4, "key", "idempotencyKey"], request: 4, stream: 3, link: 2, startLink: 2, revokeLinks: 1,
     instance: 1, list: [1, ...FILTERS], instances: 1, count: 1, bulk: 3, workers: 0, calls: 1, history: 1,
     logs: [2, "ref"], published: 1, waiting: 1, events: [1, "instance", "after", "types"],
-    cancel: 1, terminate: 1, pause: 1, resume: 1, retry: 1, move: 2, fork: 2, deleteInstance: 1,
+    cancel: 1, terminate: 1, pause: 1, resume: 1, retry: 2, move: 2, fork: 2, deleteInstance: 1,
     register: [2, ...REGISTER], setQueue: 2, queues: 0, schedule: 5, unschedule: 1,
     upload: [3, "keepMode"], download: [3, "keepMode"], uploadDirectory: 2, downloadDirectory: 2,
     get: 1, put: [3, "ifVersion", "lease"], delete: [2, "ifVersion"], entries: 1, sql: Infinity, rpc: 4, close: 0,

@@ -1,4 +1,4 @@
-/* Part of migration 13: what retention leaves of failed instances and of keys. See tables/held.h and
+/* Part of migration 13: what is left of failed instances, keys and unhandled signals. See tables/held.h and
  * tables/remembered_keys.h. */
 #ifndef CLUSTERD_CATALOG_SCHEMA13_RETENTION_H
 #define CLUSTERD_CATALOG_SCHEMA13_RETENTION_H
@@ -14,6 +14,7 @@
 	"CREATE INDEX pi_instance_expiry ON pi_instance" \
 	" (CASE WHEN key IS NULL AND scoped_key IS NULL THEN '' ELSE process END, finished_ms)" \
 	" WHERE finished_ms IS NOT NULL AND keep_id IS NULL AND held_by IS NULL;" \
+	"ALTER TABLE unhandled_signal ADD COLUMN signals INTEGER;" \
 	"CREATE TABLE remembered_key (" \
 	"  id INTEGER PRIMARY KEY, key TEXT NOT NULL UNIQUE, process TEXT NOT NULL, state TEXT NOT NULL," \
 	"  args_hash INTEGER NOT NULL, finished_ms INTEGER NOT NULL" \

@@ -21,11 +21,11 @@ int catalog_journal(struct catalog *catalog, uint64_t instance, uint64_t seq, bo
 }
 
 int catalog_calls_unsettled(struct catalog *catalog, uint64_t instance, uint32_t first_ref, uint64_t seq,
-                            struct buffer *out)
+                            struct slice refs, struct buffer *out)
 {
 	sqlite3_stmt *statement;
 	int result = STATEMENT_BIND(catalog, STATEMENT_CALLS_UNSETTLED, &statement, sql_number(instance),
-	                            sql_number(first_ref), sql_number(seq));
+	                            sql_number(first_ref), sql_number(seq), sql_name(refs));
 	if (result != 0)
 		return result;
 	while ((result = statement_row(catalog, statement)) == 1)
@@ -34,9 +34,19 @@ int catalog_calls_unsettled(struct catalog *catalog, uint64_t instance, uint32_t
 	return result;
 }
 
-int catalog_failures_forget(struct catalog *catalog, uint64_t instance, uint64_t seq)
+int catalog_failures_forget(struct catalog *catalog, uint64_t instance, uint64_t seq, struct slice refs)
 {
-	return STATEMENT_RUN(catalog, STATEMENT_FAILURES_FORGET, sql_number(instance), sql_number(seq));
+	return STATEMENT_RUN(catalog, STATEMENT_FAILURES_FORGET, sql_number(instance), sql_number(seq), sql_name(refs));
+}
+
+int catalog_calls_supersede(struct catalog *catalog, uint64_t instance, struct slice refs)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_CALLS_SUPERSEDE, sql_number(instance), sql_name(refs));
+}
+
+int catalog_has_failed_work(struct catalog *catalog, uint64_t instance, uint32_t first_ref)
+{
+	return STATEMENT_HAS_ROW(catalog, STATEMENT_HAS_FAILED_WORK, sql_number(instance), sql_number(first_ref));
 }
 
 int catalog_signal_forget(struct catalog *catalog, uint64_t instance, uint64_t seq)

@@ -26,11 +26,16 @@ struct catalog_journal_row { ROW_MEMBERS(JOURNAL_COLUMNS) };
 int catalog_journal(struct catalog *catalog, uint64_t instance, uint64_t seq, bool with_args,
                     bool (*each)(void *context, const struct catalog_journal_row *row), void *context);
 /* Appends, each as a uint32_t and in order, the calls from `first_ref` on that were cancelled by the end of the instance,
- * and those whose failure was recorded after `seq`. */
+ * and those whose failure was recorded after `seq` or that are in `refs`, a JSON array. */
 int catalog_calls_unsettled(struct catalog *catalog, uint64_t instance, uint32_t first_ref, uint64_t seq,
-                            struct buffer *out);
+                            struct slice refs, struct buffer *out);
 /* Turns the events of those failures into events of failed attempts, which are not part of the journal. */
-int catalog_failures_forget(struct catalog *catalog, uint64_t instance, uint64_t seq);
+int catalog_failures_forget(struct catalog *catalog, uint64_t instance, uint64_t seq, struct slice refs);
+/* This value of pi_call.step marks an operation that the journal has only as a placeholder. */
+#define CALL_SUPERSEDED INT32_MAX
+int catalog_calls_supersede(struct catalog *catalog, uint64_t instance, struct slice refs);
+/* Returns 1 if a step or a child from `first_ref` on has failed, or else 0 or an error. */
+int catalog_has_failed_work(struct catalog *catalog, uint64_t instance, uint32_t first_ref);
 /* Turns the event at `seq`, which gave a signal to a wait, into a warning, which is not part of the journal. */
 int catalog_signal_forget(struct catalog *catalog, uint64_t instance, uint64_t seq);
 int catalog_saved_state_delete(struct catalog *catalog, uint64_t instance);

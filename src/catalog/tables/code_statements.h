@@ -4,6 +4,13 @@
 
 /* clang-format off */
 #define OPEN_REQUESTS " FROM request INDEXED BY request_open WHERE instance = ?1 AND finished_ms IS NULL"
+#define SUPERSEDED_STEP "2147483647" /* CALL_SUPERSEDED */
+#define LISTED_REFS(list) "(SELECT value FROM json_each(" list "))"
+/* The failure of a superseded operation stays. */
+#define UNSETTLED_FAILURE(settled, listed) \
+	"instance = ?1 AND kind = 'call_failed' AND (seq > " settled " OR ref IN " LISTED_REFS(listed) ")" \
+	" AND NOT EXISTS (SELECT 1 FROM pi_call AS c WHERE c.instance = ?1 AND c.ref = pi_history.ref AND step = " SUPERSEDED_STEP ")"
+
 #define CODE_STATEMENTS(X) \
 	X(STATEMENT_JOURNAL, \
 	  "SELECT " ROW_NAMES(JOURNAL_COLUMNS) \
@@ -12,10 +19,11 @@
 	  " AND h.kind IN ('call', 'return', 'call_failed', 'cancel_raised', 'restarted') ORDER BY h.seq") \
 	X(STATEMENT_CALL_READ, "SELECT " ROW_NAMES(CALL_COLUMNS) " FROM pi_call WHERE instance = ?1 AND ref = ?2") \
 	X(STATEMENT_CALLS_UNSETTLED, \
-	  "SELECT ref FROM pi_call WHERE instance = ?1 AND ref >= ?2 AND state = 'cancelled' AND step = 0" \
-	  " UNION SELECT ref FROM pi_history WHERE instance = ?1 AND seq > ?3 AND kind = 'call_failed' ORDER BY ref") \
+	  "SELECT ref FROM pi_call WHERE instance = ?1 AND ref >= ?2 AND state = 'cancelled' AND (step = 0 OR" \
+	  " (ref IN " LISTED_REFS("?4") " AND step <> " SUPERSEDED_STEP " AND (kind <> 'signal' OR attempt = 0)))" \
+	  " UNION SELECT ref FROM pi_history WHERE " UNSETTLED_FAILURE("?3", "?4") " ORDER BY ref") \
 	X(STATEMENT_FAILURES_FORGET, \
-	  "UPDATE pi_history SET kind = 'attempt_failed' WHERE instance = ?1 AND seq > ?2 AND kind = 'call_failed'") \
+	  "UPDATE pi_history SET kind = 'attempt_failed' WHERE " UNSETTLED_FAILURE("?2", "?3")) \
 	X(STATEMENT_SIGNAL_FORGET, \
 	  "UPDATE pi_history SET kind = 'signal_warning', detail = '{\"message\":\"the cancellation dropped a signal," \
 	  " because the function was blocked before it received it\"}' WHERE instance = ?1 AND seq = ?2") \
@@ -36,9 +44,24 @@
 	X(STATEMENT_REDELIVERY_FAILED, "UPDATE pi_history SET kind = 'signal_unhandled', detail = ?3" \
 	  " WHERE instance = ?1 AND seq = (SELECT seq FROM pi_history WHERE instance = ?1 AND kind = 'redelivered'" \
 	  " AND detail ->> 'name' = ?2 AND detail ->> 'request' IS NULL ORDER BY seq DESC LIMIT 1)") \
-	X(STATEMENT_UNHANDLED_PUT, "INSERT OR REPLACE INTO unhandled_signal" \
-	  " SELECT process, id, finished_ms FROM pi_instance WHERE id = ?1 AND state = 'completed'") \
-	X(STATEMENT_UNHANDLED_SINCE, "SELECT process, instance FROM unhandled_signal WHERE time_ms >= ?1 ORDER BY 1") \
+	X(STATEMENT_UNHANDLED_PUT, "INSERT OR REPLACE INTO unhandled_signal SELECT process, id, finished_ms, iif(?2, 1 +" \
+	  " ifnull((SELECT signals FROM unhandled_signal WHERE process = i.process AND time_ms >= ?3), 0), NULL)" \
+	  " FROM pi_instance AS i WHERE id = ?1 AND state = 'completed'") \
+	X(STATEMENT_UNHANDLED_SINCE, \
+	  "SELECT process, instance, ifnull(signals, 1) FROM unhandled_signal WHERE time_ms >= ?1 ORDER BY 1") \
+	X(STATEMENT_QUEUED_SIGNALS, "SELECT " ROW_NAMES(QUEUED_SIGNAL_COLUMNS) " FROM (SELECT *, EXISTS (SELECT 1 FROM request" \
+	  " WHERE instance = ?1 AND seq = s.seq AND (start IS NOT NULL OR id <> seq)) AS is_settled" \
+	  " FROM signal AS s WHERE instance = ?1) ORDER BY seq") \
+	X(STATEMENT_HAS_RECEIVED, "SELECT 1 WHERE (SELECT count(*) FROM signal WHERE instance = ?1) <" \
+	  " (SELECT count(*) FROM pi_history WHERE instance = ?1 AND kind = 'signal')") \
+	X(STATEMENT_FIRST_SEQ, "SELECT min(seq) FROM pi_history WHERE instance = ?1") \
+	X(STATEMENT_SIGNAL_RETURNED_BY, "SELECT ref FROM pi_history WHERE instance = ?1 AND seq > ?2" \
+	  " AND kind = 'signal_returned' AND detail ->> 'signal' = ?2") \
+	X(STATEMENT_CALL_DETAIL, "SELECT detail FROM pi_history WHERE instance = ?1 AND ref = ?2 AND kind = 'call'" \
+	  " ORDER BY seq DESC LIMIT 1") \
+	X(STATEMENT_CALLS_SUPERSEDE, "UPDATE pi_call SET step = " SUPERSEDED_STEP " WHERE instance = ?1 AND ref IN " LISTED_REFS("?2")) \
+	X(STATEMENT_HAS_FAILED_WORK, "SELECT 1 FROM pi_call WHERE instance = ?1 AND ref >= ?2 AND state = 'failed'" \
+	  " AND kind IN ('run', 'process', 'child')") \
 	X(STATEMENT_REQUESTS_COUNT_OPEN, "SELECT count(*)" OPEN_REQUESTS) \
 	X(STATEMENT_REQUESTS_TRIM, "DELETE FROM request WHERE instance = ?1 AND seq <= ?2 AND finished_ms < ?3") \
 	X(STATEMENT_REQUESTS_DELETE, \

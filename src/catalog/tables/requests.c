@@ -113,17 +113,58 @@ int catalog_redelivery_failed(struct catalog *catalog, const struct catalog_requ
 	                     sql_name(detail));
 }
 
-int catalog_unhandled_put(struct catalog *catalog, uint64_t instance)
+/* The statement sorts, so it has read all of its rows before `each` changes any. */
+int catalog_queued_signals(struct catalog *catalog, uint64_t instance,
+                           int (*each)(void *context, const struct queued_signal *signal), void *context)
 {
-	return STATEMENT_RUN(catalog, STATEMENT_UNHANDLED_PUT, sql_number(instance));
+	sqlite3_stmt *statement;
+	int result = catalog_resume(catalog);
+	if (result != 0 ||
+	    (result = STATEMENT_BIND(catalog, STATEMENT_QUEUED_SIGNALS, &statement, sql_number(instance))) != 0)
+		return result;
+	while (result == 0 && (result = statement_row(catalog, statement)) == 1) {
+		ROW_READ(struct queued_signal, QUEUED_SIGNAL_COLUMNS);
+		result = each(context, &row);
+	}
+	statement_end(statement);
+	return result;
+}
+
+int catalog_has_received(struct catalog *catalog, uint64_t instance)
+{
+	return STATEMENT_HAS_ROW(catalog, STATEMENT_HAS_RECEIVED, sql_number(instance));
+}
+
+int catalog_first_seq(struct catalog *catalog, uint64_t instance, uint64_t *ret_seq)
+{
+	return STATEMENT_NUMBER(catalog, STATEMENT_FIRST_SEQ, ret_seq, sql_number(instance));
+}
+
+int catalog_signal_returned_by(struct catalog *catalog, uint64_t instance, uint64_t seq, uint64_t *ret_ref)
+{
+	return STATEMENT_NUMBER(catalog, STATEMENT_SIGNAL_RETURNED_BY, ret_ref, sql_number(instance), sql_number(seq));
+}
+
+int catalog_call_detail(struct catalog *catalog, uint64_t instance, uint32_t ref, struct buffer *out)
+{
+	sqlite3_stmt *statement;
+	int result = STATEMENT_BIND(catalog, STATEMENT_CALL_DETAIL, &statement, sql_number(instance), sql_number(ref));
+	return result != 0 ? result : append_column(catalog, statement, out);
+}
+
+int catalog_unhandled_put(struct catalog *catalog, uint64_t instance, bool counts, msec since)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_UNHANDLED_PUT, sql_number(instance), sql_number(counts),
+	                     sql_number(since));
 }
 
 int catalog_unhandled_since(struct catalog *catalog, msec since,
-                            void (*each)(void *context, struct slice workflow, uint64_t instance), void *context)
+                            void (*each)(void *context, struct slice workflow, uint64_t instance, uint64_t signals),
+                            void *context)
 {
 	sqlite3_stmt *statement;
 	int result = STATEMENT_BIND(catalog, STATEMENT_UNHANDLED_SINCE, &statement, sql_number(since));
 	while (statement_next(catalog, statement, &result))
-		each(context, column_text(statement, 0), column_number(statement, 1));
+		each(context, column_text(statement, 0), column_number(statement, 1), column_number(statement, 2));
 	return result;
 }

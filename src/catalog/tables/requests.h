@@ -48,10 +48,30 @@ int catalog_start_detail(struct catalog *catalog, uint64_t instance, struct buff
 
 /* Replaces an event `redelivered` of the row's signal with the event `signal_unhandled`, which gets this detail. */
 int catalog_redelivery_failed(struct catalog *catalog, const struct catalog_request *row, struct slice detail);
-/* The table unhandled_signal has, for each workflow, the last instance that completed without handling a signal.
- * The first function does nothing unless the instance has completed. */
-int catalog_unhandled_put(struct catalog *catalog, uint64_t instance);
+/* The table unhandled_signal has, for each workflow, the last instance that completed without handling a signal. With
+ * `counts`, it also counts the signals, from 1 again if the last was before `since`. The first function does nothing
+ * unless the instance has completed. */
+int catalog_unhandled_put(struct catalog *catalog, uint64_t instance, bool counts, msec since);
 int catalog_unhandled_since(struct catalog *catalog, msec since,
-                            void (*each)(void *context, struct slice workflow, uint64_t instance), void *context);
+                            void (*each)(void *context, struct slice workflow, uint64_t instance, uint64_t signals),
+                            void *context);
+
+/* clang-format off */
+#define QUEUED_SIGNAL_COLUMNS(FIRST, NEXT) \
+	FIRST(struct slice, name, name) NEXT(struct slice, key, name) NEXT(struct slice, value, name) \
+	NEXT(bool, is_settled, number) /* Its row of `request` decides what happens at the end of the instance. */
+struct queued_signal { ROW_MEMBERS(QUEUED_SIGNAL_COLUMNS) };
+/* clang-format on */
+
+/* Calls `each` in the order of arrival, until that returns something other than 0. It may write to the catalog. */
+int catalog_queued_signals(struct catalog *catalog, uint64_t instance,
+                           int (*each)(void *context, const struct queued_signal *signal), void *context);
+/* Returns 1 if a signal has reached the instance and is no longer queued, or else 0 or an error. */
+int catalog_has_received(struct catalog *catalog, uint64_t instance);
+int catalog_first_seq(struct catalog *catalog, uint64_t instance, uint64_t *ret_seq);
+/* Reads the wait that has returned this signal unread, if there is one. */
+int catalog_signal_returned_by(struct catalog *catalog, uint64_t instance, uint64_t seq, uint64_t *ret_ref);
+/* Appends the detail of the event `call`. */
+int catalog_call_detail(struct catalog *catalog, uint64_t instance, uint32_t ref, struct buffer *out);
 
 #endif

@@ -90,6 +90,7 @@ struct call {
 	uint64_t queued_seq;              /* a wait of a scoped workflow: the signal that is queued for it. 0 between commands,
 	                                     except in a workflow function */
 	bool cleanup;                     /* a function has marked it so; not stored, and only the leader acts on it */
+	bool takes_any_type;              /* a wait of a function that certainly has no `accepts`; not stored */
 	bool dirty;
 	bool offered;                     /* it is ready, and this leader has taken it up, so it stays in memory */
 	bool looked_up;                   /* this node has found no result to reuse; not stored, like the next two */
@@ -142,6 +143,7 @@ struct running {
 	bool knows_traceparent, knows_requests;
 	bool knows_reuse;
 	bool has_no_keys;        /* it certainly has no row in step_result */
+	bool has_no_signals;     /* it certainly has no row in signal */
 	struct text *reuse;      /* see reuse_options_of */
 	struct text *queue;      /* NULL: none */
 	struct text *started_by; /* the name of a token; NULL: unknown */

@@ -114,8 +114,6 @@ msec call_again(struct call *call);
 void call_start_grace(struct call *call); /* …_grace_over follows, unless it is forgotten before */
 /* Appends to the step log of the call. */
 void call_log(struct call *call, struct slice process, struct slice bytes);
-/* Tells the step log if masking may have changed this result. */
-void call_warn_if_masked(struct call *call, struct slice process, struct slice result);
 struct call *call_find(const struct executor *executor, struct executor_key key); /* NULL: unknown or abandoned */
 void executor_wake_by(struct executor *executor, msec deadline);
 void executor_turn(struct executor *executor); /* wants executor's `turn` to run soon */

@@ -62,11 +62,13 @@ static void describe_failure(const struct exec_call *call, const struct child_ex
 static int read_value(const struct exec_call *call, struct buffer *scratch, struct slice *ret_value, struct error *error)
 {
 	struct slice path = call->call.process->settings.result_path;
+	if (path.size == 0 && call->stdout_form != STDOUT_NONE && secret_values_check_result(call->call.secrets, piped_masked_value(call->child), error) != 0)
+		return error->code;
 	if (path.size == 0)
 		return output_value(call->stdout_form, buffer_slice(&call->printed), scratch, ret_value, error);
 	char *name = mem_format("%.*s", SLICE_ARGS(path));
 	int code = output_file_value(process_output_form(call->call.process), call->call.directory, name,
-	                             call->call.executor->options.output_max, secret_values_mask(call->call.secrets), scratch,
+	                             call->call.executor->options.output_max, call->call.secrets, scratch,
 	                             error);
 	*ret_value = buffer_slice(scratch);
 	mem_free(name);
@@ -109,12 +111,10 @@ static bool tell_result(struct exec_call *call, const struct child_exit *how)
 		call_fail(&call->call, fatal, buffer_slice(&scratch));
 	} else if (read_value(call, &scratch, &value, &error) != 0) {
 		log_printed(call);
-		call_fail(&call->call, false, slice_of(error.text));
+		call_fail(&call->call, error.code == ERR_DENIED, slice_of(error.text));
 	} else if (call->outputs.size != 0 && !add_outputs(call, &scratch, &value, &metadata)) {
 		call_fail(&call->call, false, value);
 	} else {
-		if (call->call.secrets != NULL)
-			call_warn_if_masked(&call->call, call->call.process->name, value);
 		told = !call_collect_files(&call->call, call->call.process->result_files, value,
 		                           buffer_slice(&metadata), NULL);
 		if (told)

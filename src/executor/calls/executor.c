@@ -94,12 +94,6 @@ void call_log(struct call *call, struct slice process, struct slice bytes)
 	step_log_write(log_of(call, process), bytes);
 }
 
-void call_warn_if_masked(struct call *call, struct slice process, struct slice result)
-{
-	if (memmem(result.data, result.size, MASK_REPLACEMENT, strlen(MASK_REPLACEMENT)) != NULL)
-		call_log(call, process, SLICE(MASKED_RESULT_WARNING));
-}
-
 static void tell(struct call *call, struct executor_result *result)
 {
 	struct executor *executor = call->executor;

@@ -64,8 +64,6 @@ static int refuse_json(const char *source, int result, struct slice printed, str
 	}
 	output_plain(&excerpt, text);
 	const char *hint = plain ? " (for plain text, set stdout = text)" : "";
-	if (memmem(printed.data, printed.size, MASK_REPLACEMENT, strlen(MASK_REPLACEMENT)) != NULL)
-		hint = MASKING_HINT;
 	error_set(error, result, "%s is not a single JSON value: %s. Output: %s%s%s", source, cause.text,
 	          buffer_string(&excerpt), cut ? "…" : "", hint);
 	buffer_finish(&excerpt);
@@ -133,20 +131,16 @@ static int read_result(const char *directory, const char *path, uint64_t limit, 
 	return code;
 }
 
-int output_file_value(enum stdout_form form, const char *directory, const char *path, uint64_t limit, struct mask *mask,
+int output_file_value(enum stdout_form form, const char *directory, const char *path, uint64_t limit, struct secret_values *secrets,
                       struct buffer *out, struct error *error)
 {
 	struct buffer content = BUFFER_EMPTY;
 	struct buffer scratch = BUFFER_EMPTY;
 	struct slice value = SLICE("");
 	int code = form != STDOUT_NONE ? read_result(directory, path, limit, &content, error) : 0;
-	if (code == 0 && mask != NULL) {
-		struct buffer unmasked = content;
-		content = BUFFER_EMPTY;
-		mask_text(mask, buffer_slice(&unmasked), &content);
-		buffer_finish(&unmasked);
-	}
-	if (code == 0)
+	if (code == 0 && secrets != NULL)
+		code = secret_values_check_result(secrets, mask_text(secret_values_mask(secrets), buffer_slice(&content), &scratch), error);
+if (code == 0)
 		code = convert(path, form, buffer_slice(&content), &scratch, &value, error);
 	if (code == 0)
 		buffer_append_slice(out, value);

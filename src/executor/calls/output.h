@@ -4,7 +4,7 @@
 
 #include "base/buffer.h"
 #include "base/error.h"
-#include "base/mask.h"
+#include "executor/calls/secret_values.h"
 #include "process/child.h"
 #include "workflow/definitions/definition.h"
 
@@ -13,8 +13,8 @@
 int output_value(enum stdout_form form, struct slice printed, struct buffer *scratch, struct slice *ret_value,
                  struct error *error);
 /* The same for the file `path` in a step's working directory, which may have `limit` bytes. The value is appended to
- * `out`. `mask` may be NULL. */
-int output_file_value(enum stdout_form form, const char *directory, const char *path, uint64_t limit, struct mask *mask,
+ * `out`. ERR_DENIED: it contains one of the secrets. */
+int output_file_value(enum stdout_form form, const char *directory, const char *path, uint64_t limit, struct secret_values *secrets,
                       struct buffer *out, struct error *error);
 /* Appends ": " and the end of stderr, if there is any. */
 void output_stderr(struct buffer *out, struct slice complaints);

@@ -222,6 +222,11 @@ void piped_mask(struct piped *piped, struct mask *mask, bool with_stdout)
 	piped->output_mask = with_stdout ? mask_stream_create(mask) : NULL;
 }
 
+int piped_masked_value(const struct piped *piped)
+{
+	return mask_stream_found(piped->output_mask);
+}
+
 void piped_destroy(struct piped *piped)
 {
 	if (piped == NULL)

@@ -27,6 +27,7 @@ int piped_start(struct loop *loop, struct children *children, const struct child
 /* Masks stderr, and optionally stdout, before the handler or piped_complaints sees it. Call it right after piped_start.
  * A NULL mask does nothing. */
 void piped_mask(struct piped *piped, struct mask *mask, bool with_stdout);
+int piped_masked_value(const struct piped *piped); /* mask_stream_found for its stdout */
 /* Before it has ended: kills all. NULL is fine. */
 void piped_destroy(struct piped *piped);
 void piped_write(struct piped *piped, const struct slice *slices, size_t count); /* dropped when stdin is closed */

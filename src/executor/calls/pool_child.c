@@ -249,8 +249,6 @@ static bool succeed_call(struct pool_child *child, struct pool_call *call, const
 	bool has_metadata = answer->metadata.data != NULL && json_kind(answer->metadata) == JSON_OBJECT;
 	struct slice metadata = has_metadata ? answer->metadata : SLICE("");
 	if (answer->output.size <= most) {
-		if (child->secrets != NULL)
-			call_warn_if_masked(&call->call, slice_of(child->pool->name), answer->output);
 		if (call_collect_files(&call->call, child->pool->result_files, answer->output, metadata, directory_of(child))) {
 			call->call.lender = child;
 			child->collecting++;
@@ -301,14 +299,20 @@ static void take_answer(struct pool_child *child, const struct answer *answer)
 		return;
 	}
 	struct answer masked = *answer;
+	struct error refusal;
 	struct slice *members[] = {&masked.error, &masked.output, &masked.metadata};
 	struct buffer texts[sizeof members / sizeof *members] = {0};
 	for (size_t i = 0; i < sizeof members / sizeof *members; i++) {
 		if (members[i]->data == NULL)
 			continue;
-		mask_text(secret_values_mask(child->secrets), *members[i], &texts[i]);
+		int found = mask_text(secret_values_mask(child->secrets), *members[i], &texts[i]);
 		*members[i] = buffer_slice(&texts[i]);
-		if (json_check(*members[i], NULL) != 0)
+		if (members[i] == &masked.output && masked.error.data == NULL &&
+		    secret_values_check_result(child->secrets, found, &refusal) != 0) {
+			json_quote(&texts[0], slice_of(refusal.text));
+			masked.error = buffer_slice(&texts[0]);
+			masked.retry = SLICE("false");
+		} else if (json_check(*members[i], NULL) != 0)
 			masked.error = SLICE("\"the response contains a secret, and is not valid JSON once that is masked\"");
 	}
 	take_masked_answer(child, &masked);

@@ -63,6 +63,15 @@ bool secret_values_have(const struct secret_values *values, struct slice name)
 	return false;
 }
 
+struct slice secret_values_name(const struct secret_values *values, struct slice variable)
+{
+	for (uint32_t i = 0; i < secret_values_count(values); i++) {
+		if (slice_equal(values->items[i].use.variable, variable))
+			return values->items[i].use.name;
+	}
+	return variable;
+}
+
 bool secret_values_equal(const struct secret_values *left, const struct secret_values *right)
 {
 	bool equal = secret_values_count(left) == secret_values_count(right);
@@ -83,6 +92,13 @@ struct mask *secret_values_mask(struct secret_values *values)
 		values->mask = mask_create(texts, values->count);
 	}
 	return values->mask;
+}
+
+int secret_values_check_result(const struct secret_values *values, int found, struct error *error)
+{
+	return found < 0 ? 0
+	                 : error_set(error, ERR_DENIED, SECRET_IN_RESULT_FORMAT,
+	                             SLICE_ARGS(values->items[found].use.name));
 }
 
 static bool is_replaced(const struct secret_values *values, const char *entry)

@@ -6,9 +6,9 @@
 #include "base/mask.h"
 #include "wire/crypto/user_secret.h"
 
-#define MASKED_RESULT_WARNING                                                                                \
-	"clusterd: warning: the result has a mask, which replaces every occurrence of this step's secrets; " \
-	"the workflow does not get their values\n"
+#define SECRET_IN_RESULT_FORMAT \
+	SECRET_IN_RESULT        \
+	"%.*s, which must not be stored; leave it out, or give the secret a value that is no ordinary word"
 
 struct secret_values;
 
@@ -20,8 +20,12 @@ void secret_values_release(struct secret_values *values);
 
 uint32_t secret_values_count(const struct secret_values *values);
 bool secret_values_have(const struct secret_values *values, struct slice name);
+/* The name of the secret in that variable, or else the variable. */
+struct slice secret_values_name(const struct secret_values *values, struct slice variable);
 bool secret_values_equal(const struct secret_values *left, const struct secret_values *right);
 struct mask *secret_values_mask(struct secret_values *values); /* borrowed */
+/* Fails with ERR_DENIED unless `found`, which is from mask_stream_found for that mask, is -1. */
+int secret_values_check_result(const struct secret_values *values, int found, struct error *error);
 /* Returns `env` with the secrets as its last entries, in place of any variables of the same names. */
 const char *const *secret_values_environment(const struct secret_values *values, const char *const *env,
                                              struct arena *arena);

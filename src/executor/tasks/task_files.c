@@ -133,19 +133,35 @@ static void on_collected(void *owner, const char *failure, struct slice value)
 	task_files_moved(task, NULL);
 }
 
+/* Appends the error if the supervisor has masked something on stdout. */
+static bool has_printed_secret(const struct task *task, struct buffer *ret_error)
+{
+	struct buffer variable = BUFFER_EMPTY;
+	char *path = mem_format("%s/" SUPERVISOR_MASKED_VARIABLE, task->directory);
+	bool has = file_read(path, SIZE_MAX, &variable) == 0;
+	if (has)
+		buffer_format(ret_error, SECRET_IN_RESULT_FORMAT,
+		              SLICE_ARGS(secret_values_name(task->secrets, buffer_slice(&variable))));
+	buffer_finish(&variable);
+	mem_free(path);
+	return has;
+}
+
 static enum task_outcome read_result(const struct task *task, const char *work, struct buffer *ret_value)
 {
 	const Clusterd__Wire__TaskOrder *order = task->order;
 	struct error error = {0};
+	if (order->call->result_path.len == 0 && order->output < TASK_OUTPUT_UNIT &&
+	    has_printed_secret(task, ret_value))
+		return TASK_OUTCOME_FAULT;
 	if (order->call->result_path.len == 0 || order->output > TASK_OUTPUT_UNIT)
 		return task_output_value(task->directory, (enum task_output)order->output, order->output_max,
 		                         task->dropped, ret_value);
 	char *path = mem_format("%.*s", SLICE_ARGS(to_slice(order->call->result_path)));
-	int code = task->secrets_lost
-	                   ? error_set(&error, ERR_NOT_FOUND,
-	                               "cannot mask the result: the task's secrets could not be decrypted")
-	                   : output_file_value((enum stdout_form)(order->output - TASK_OUTPUT_JSON), work, path,
-	                                       order->output_max, secret_values_mask(task->secrets), ret_value, &error);
+	int code = task->secrets_lost ? error_set(&error, ERR_NOT_FOUND,
+	                                          "cannot mask the result: the task's secrets could not be decrypted")
+	                              : output_file_value((enum stdout_form)(order->output - TASK_OUTPUT_JSON), work,
+	                                                  path, order->output_max, task->secrets, ret_value, &error);
 	mem_free(path);
 	if (code != 0)
 		buffer_append_string(ret_value, error.text);
@@ -186,9 +202,6 @@ enum task_outcome task_result(struct task *task, struct buffer *ret_value)
 		outcome = TASK_OUTCOME_FAULT;
 	if (task->order->call->warning.len != 0)
 		task_output_add_line(task->directory, to_slice(task->order->call->warning));
-	if (outcome == TASK_OUTCOME_VALUE && (task->secrets != NULL || task->secrets_lost) &&
-	    strstr(buffer_string(ret_value), MASK_REPLACEMENT) != NULL)
-		task_output_add_line(task->directory, SLICE(MASKED_RESULT_WARNING));
 	if (outcome == TASK_OUTCOME_VALUE && json_check(to_slice(task->order->call->result_files), NULL) == 0) {
 		struct transfer *transfer = transfer_create(work, on_collected, task);
 		transfer->isolated = task_is_isolated(task);

@@ -344,7 +344,7 @@ static bool check_no_empty_filter(struct exchange *exchange, const struct instan
 static const struct parameter members[] = {
 	MEMBER("same_versions", AS_BOOL, "retry"),
 	MEMBER("from", AS_NUMBER, "fork"),
-	MEMBER("force", AS_BOOL, "fork or move"),
+	MEMBER("force", AS_BOOL, "retry, fork or move"),
 	MEMBER("name", AS_TEXT, "signal"),
 	MEMBER("key", AS_JSON, "signal"),
 	MEMBER("value", AS_JSON, "signal"),

@@ -502,7 +502,8 @@ const struct route workflow_routes[] = {
 	{"POST", "/v1/instances/{id}/retry", "retryInstance", "Resume a failed instance from its failed calls", handle_native,
 	 .request = BODY(RETRY), .response = "{warning?:string}",
 	 .parameters = PARAMETERS(INSTANCE,
-		MEMBER("same_versions", AS_BOOL, "Keep the versions that it started with", .field = "same_versions"))},
+		MEMBER("same_versions", AS_BOOL, "Keep the versions that it started with", .field = "same_versions"),
+		MEMBER("force", AS_BOOL, "Retry it even if its function has handled the failure", .field = "force"))},
 	{.method = NULL},
 };
 /* clang-format on */

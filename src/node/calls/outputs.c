@@ -1,6 +1,5 @@
 /* Checks the output of a call against its limit and its type, before the leader proposes it. */
 #include "base/json.h"
-#include "base/mask.h"
 #include "node/calls/internal.h"
 #include "workflow/types/encoded_value.h"
 #include "workflow/types/sent_values.h"
@@ -20,8 +19,7 @@ int node_calls_accept(struct node *node, const struct call *call, struct slice v
 	}
 	int code = type_accept_sent(machine_version(node->machine), call->process->result, value, TYPE_OUTPUT,
 	                            &node->scratch, error);
-	bool masked = code != 0 && memmem(value.data, value.size, MASK_REPLACEMENT, strlen(MASK_REPLACEMENT)) != NULL;
 	if (code != 0)
-		error_prefix(error, "its output is not of the declared type%s", masked ? MASKING_HINT : "");
+		error_prefix(error, "its output is not of the declared type");
 	return code != 0 ? ERR_TYPE : 0;
 }

@@ -2,6 +2,7 @@
  * all. Every server does this when it applies the answer, so what is accepted here is part of the state machine. */
 #include "workflow/code/answer.h"
 
+#include "base/json_reader.h"
 #include "base/utf8.h"
 #include "records/version.h"
 #include "workflow/code/members.h"
@@ -13,8 +14,9 @@
 #define PRIORITY_MAX 1000
 
 const char *const code_op_names[CODE_OP_COUNT + 1] = {
-	"run",    "call",  "sleep",   "signal", "start", "send",   "stop", "identify",  "ask",     "await", "changed",
-	"cancel", "reply", "publish", "label",  "close", "return", "fail", "cancelled", "restart", NULL,
+	"run",   "call",   "sleep",   "signal",    "start",   "send",  "stop",    "identify",
+	"ask",   "await",  "changed", "cancel",    "unread",  "reply", "publish", "label",
+	"close", "return", "fail",    "cancelled", "restart", NULL,
 };
 
 /* clang-format off */
@@ -23,7 +25,7 @@ enum {
 	RETRIES, BACKOFF, BACKOFF_MAX, STARTED, ERROR, TYPE, TRACEBACK, RETRY, TIMED_OUT, SETTLED, COMPENSATED,
 	DETAILS, CAUSED_BY, CLEANUP, INSTANCE_KEY, WORKFLOW, REDELIVER, TRACEPARENT, REQUEST,
 	INTERRUPTIBLE, CONCURRENCY, RATE, LIMIT_BY, LABELS, DEADLINE, DRAWS, NAMES, JITTER, RETRY_AFTER,
-	VALUE_TYPE, KEPT, DROPPED, MEMBERS
+	VALUE_TYPE, KEPT, DROPPED, ACCEPTS, FAILURES, HANDLERS, MEMBERS
 };
 
 static const char *const member_names[MEMBERS + 1] = {
@@ -32,7 +34,7 @@ static const char *const member_names[MEMBERS + 1] = {
 	"type", "traceback", "retry", "timed_out", "settled", "compensated", "details", "caused_by", "cleanup",
 	"instance_key", "workflow", "redeliver", "traceparent", "request",
 	"interruptible", "concurrency", "rate", "limit_by", "labels", "deadline_ms", "draws", "names",
-	"jitter", "retry_after_ms", "value_type", "kept", "dropped", NULL,
+	"jitter", "retry_after_ms", "value_type", "kept", "dropped", "accepts", "failures", "handlers", NULL,
 };
 
 #define HAS(member) (UINT64_C(1) << (member))
@@ -50,7 +52,7 @@ static const struct {
 	              HAS(KEPT)},
 	[CODE_CALL] = {HAS(REF) | HAS(NAME), 0, HAS(ARGS) | HAS(CLEANUP)},
 	[CODE_SLEEP] = {HAS(REF), HAS(MS) | HAS(UNTIL), HAS(NAME)},
-	[CODE_SIGNAL] = {HAS(REF) | HAS(NAME), 0, HAS(KEY) | HAS(TIMEOUT) | HAS(VALUE_TYPE) | HAS(DROPPED)},
+	[CODE_SIGNAL] = {HAS(REF) | HAS(NAME), 0, HAS(KEY) | HAS(TIMEOUT) | HAS(VALUE_TYPE) | HAS(DROPPED) | HAS(ACCEPTS)},
 	[CODE_START] = {HAS(REF) | HAS(NAME), 0,
 	                HAS(ARGS) | HAS(KEY) | HAS(QUEUE) | HAS(DELAY) | HAS(PRIORITY) | HAS(DETACHED) | HAS(TRACEPARENT) |
 	                HAS(LABELS) | HAS(DEADLINE)},
@@ -61,12 +63,13 @@ static const struct {
 	[CODE_IDENTIFY] = {HAS(REF) | HAS(CHILD), 0, HAS(NAME)},
 	[CODE_CHANGED] = {HAS(REF) | HAS(NAME), 0, 0},
 	[CODE_CANCEL] = {HAS(REF), 0, 0},
+	[CODE_UNREAD] = {HAS(REF), 0, 0},
 	[CODE_REPLY] = {HAS(REQUEST), 0, HAS(VALUE) | HAS(ERROR) | HAS(TYPE) | HAS(DETAILS)},
 	[CODE_PUBLISH] = {HAS(NAME), 0, HAS(VALUE)},
 	[CODE_LABEL] = {HAS(NAME), 0, HAS(VALUE)},
 	[CODE_CLOSE] = {HAS(NAME), 0, 0},
 	[CODE_RETURN] = {0, 0, HAS(VALUE)},
-	[CODE_FAIL] = {HAS(ERROR), 0, EXCEPTION | HAS(SETTLED) | HAS(COMPENSATED)},
+	[CODE_FAIL] = {HAS(ERROR), 0, EXCEPTION | HAS(SETTLED) | HAS(COMPENSATED) | HAS(FAILURES) | HAS(HANDLERS)},
 	[CODE_CANCELLED] = {0, 0, 0},
 	[CODE_RESTART] = {0, 0, HAS(ARGS)},
 };
@@ -149,7 +152,8 @@ static int check_shape(uint64_t version, enum code_op op, const struct slice *va
 	uint64_t allowed = HAS(OP) | required | shapes[op].either | shapes[op].optional;
 	if (op == CODE_SIGNAL && member_given(values[NAMES])) {
 		required = HAS(REF);
-		allowed = HAS(OP) | HAS(REF) | HAS(NAMES) | HAS(TIMEOUT);
+		allowed = HAS(OP) | HAS(REF) | HAS(NAMES) | HAS(TIMEOUT) |
+		          (version >= FEATURE_SETTLED_ENDS ? HAS(DROPPED) : 0);
 	}
 	if (op < CODE_CHANGED)
 		allowed |= HAS(DRAWS);
@@ -258,6 +262,18 @@ static int read_texts(struct arena *arena, const struct slice *values, struct co
 	return code;
 }
 
+static int read_refs(const char *name, struct slice json, struct slice *ret_refs, struct error *error)
+{
+	long long ref;
+	if (!member_given(json))
+		return 0;
+	bool fits = json_kind(json) == JSON_ARRAY;
+	JSON_EACH (item, fits ? json : SLICE("[]"))
+		fits = fits && json_integer(item, 1, INT32_MAX, &ref) == 0;
+	*ret_refs = json;
+	return fits ? 0 : error_set(error, ERR_INVALID, "%s must be an array of refs", name);
+}
+
 static int read_values(const struct slice *values, struct code_command *command, struct error *error)
 {
 	command->failed = member_given(values[ERROR]);
@@ -280,7 +296,10 @@ static int read_values(const struct slice *values, struct code_command *command,
 		command->limit_by = values[LIMIT_BY];
 	if (member_given(values[LABELS]))
 		command->labels = values[LABELS];
-	return 0;
+	if (member_given(values[ACCEPTS]))
+		command->accepts = values[ACCEPTS];
+	int code = read_refs("failures", values[FAILURES], &command->failures, error);
+	return code != 0 ? code : read_refs("handlers", values[HANDLERS], &command->handlers, error);
 }
 
 static int read_names(struct arena *arena, struct slice names, struct code_command *command, struct error *error)
@@ -316,6 +335,8 @@ static int check_receiver(const struct slice *values, const struct code_command 
 
 static bool op_exists(uint64_t version, enum code_op op)
 {
+	if (op == CODE_UNREAD)
+		return version >= FEATURE_SETTLED_ENDS;
 	if (op == CODE_CLOSE)
 		return version >= FEATURE_CLOSED_STREAMS;
 	if (op == CODE_LABEL)
@@ -339,6 +360,8 @@ static int read_command(struct arena *arena, uint64_t version, struct slice json
 	                               .backoff_max_ms = -1,
 	                               .retry = true};
 	memcpy(names, member_names, sizeof names);
+	if (version < FEATURE_SETTLED_ENDS)
+		names[ACCEPTS] = NULL;
 	if (version < FEATURE_UNHANDLED_SIGNALS)
 		names[DROPPED] = NULL;
 	if (version < FEATURE_KEPT_OUTPUTS)
@@ -374,9 +397,10 @@ int answer_read_command(struct arena *arena, struct slice json, struct code_comm
 
 static int check_place(const struct code_command *command, bool is_last, uint32_t *next_ref, struct error *error)
 {
-	if (command->child >= *next_ref || (command->op == CODE_CANCEL && command->ref >= *next_ref))
+	bool names_earlier = command->op == CODE_CANCEL || command->op == CODE_UNREAD;
+	if (command->child >= *next_ref || (names_earlier && command->ref >= *next_ref))
 		return error_set(error, ERR_INVALID, "operation %u has not been issued",
-		                 command->op == CODE_CANCEL ? command->ref : command->child);
+		                 names_earlier ? command->ref : command->child);
 	if (command->op <= CODE_CHANGED && command->ref != (*next_ref)++)
 		return error_set(error, ERR_INVALID, "ref must be %u, not %u", *next_ref - 1, command->ref);
 	if (command->op >= CODE_RETURN && !is_last)

@@ -33,6 +33,7 @@ enum code_op {
 	CODE_CHANGED,
 	/* Other commands. */
 	CODE_CANCEL,
+	CODE_UNREAD,
 	CODE_REPLY,
 	CODE_PUBLISH,
 	CODE_LABEL,
@@ -73,11 +74,12 @@ struct code_command {
 	int64_t draws; /* the number of the last random value since the previous operation; 0: none */
 	uint64_t instance;
 	struct slice value_type;   /* of a signal, as text for people; empty: unknown */
+	struct slice accepts;      /* the same as a type in JSON; empty: any */
 	struct slice instance_key; /* plain text; empty: none */
 	struct slice workflow;     /* that a `send` or an `ask` starts if no instance has that key; empty: none */
 	struct slice args;         /* JSON, for that start */
 	bool redeliver;
-	bool dropped;             /* This wait repeats one that dropped a signal, because its type has no JSON form. */
+	bool dropped;             /* This wait repeats one that dropped a signal. */
 	struct slice traceparent; /* not checked; empty: none */
 	uint64_t request;         /* of `reply`, which has `failed` and `error` if it is a refusal */
 	int32_t priority;
@@ -94,6 +96,7 @@ struct code_command {
 	struct code_error error; /* also of `fail` */
 	uint64_t settled;
 	bool compensated;
+	struct slice failures, handlers; /* of `fail`: JSON arrays of refs; empty: none */
 };
 
 static inline bool run_has_limits(const struct code_command *command)

@@ -33,7 +33,7 @@ printf 'split %s' "${DB%????????}" >&2
 sleep 0.05
 printf '%s\n' "${DB#"${DB%????????}"}" >&2
 printf '%s\n' "$KEY" | sed 's/^/> /' >&2
-printf '%s, %s, core %s\n' "$DB" "$(printf %s "$DB" | cksum)" "$(ulimit -Hc)"
+printf '***, %s, core %s\n' "$(printf %s "$DB" | cksum)" "$(ulimit -Hc)"
 END
 cat >"$work/pool.sh" <<'END'
 while read -r line; do
@@ -43,7 +43,8 @@ while read -r line; do
 	case $line in
 	*'"fail"'*) printf '{"call":%s,"error":"denied for %s"}\n' "${id%%,*}" "$quoted" ;;
 	*'"break"'*) printf '{"call":%s,%050d%s\n' "${id%%,*}" 0 "$DB" ;;
-	*) printf '{"call":%s,"output":"%s, %s","metadata":{"m":"%s"}}\n' "${id%%,*}" "$quoted" \
+	*'"return"'*) printf '{"call":%s,"output":"%s"}\n' "${id%%,*}" "$quoted" ;;
+	*) printf '{"call":%s,"output":"***, %s","metadata":{"m":"%s"}}\n' "${id%%,*}" \
 		"$(printf %s "$DB" | cksum)" "$quoted" ;;
 	esac
 done
@@ -70,7 +71,16 @@ workflow Tails() -> () {
   Tail() after text
 }
 workflow Excerpts() -> Json { Excerpt() }
-workflow Others() -> [Text] { [Filed(), Plain()] }
+workflow Others() -> Text { Plain() }
+process Printed() -> Text { exec = ["sh", "-c", "echo \"\$KEY\""]  stdout = text  $uses }
+process Sized() -> Text { exec = ["sh", "-c", "echo \"\$KEY\""]  stdout = text  $uses  cpu = 0.1 }
+job printing { exec = ["sh", "-c", "echo \"\$KEY\""]  $uses }
+process Jobbed() -> Text { job = printing  stdout = text }
+workflow InFiled() -> Text { Filed() }
+workflow InPrinted() -> Text { Printed() }
+workflow InSized() -> Text { Sized() }
+workflow InJobbed() -> Text { Jobbed() }
+workflow InPool() -> Text { Poola("return") with {retries = 2} }
 job gated {
   exec = ["sh", "-c", "echo up; until [ -e $work/go ]; do sleep 0.02; done; printf 'late %s' \"\$DB\" | tee out >&2"]
   $uses  on = "w"
@@ -138,18 +148,22 @@ printf '\xef\xbb\xbf%s\r\n' "$lines" | of a secret put key || fail "a value with
 # Delivery and masking.
 text="***, $(sum "$first")"
 for id in "${ids[@]}"; do
-	same "results are masked, and the steps had the value" "$(of a workflow wait "$id")" \
+	same "the steps had the value, and a result may have asterisks" "$(of a workflow wait "$id")" \
 		"[\"$text, core 0\",\"$text\",\"$text, core 0\"]"
 	logged=$(of a workflow logs "$id" | sed 's/^[^|]*| //; /^stderr/d; /^clusterd: warning/d' | tr -s ' ' | LC_ALL=C sort | uniq -c)
-	same "each masked result warns" "$(of a workflow logs "$id" | grep -c 'warning: the result')" 3
 	same "logs are masked" "$(tr -s ' \n' ' ' <<<"$logged")" " 4 > *** 2 split *** 1 stray *** 2 whole *** "
 done
 until_true "so is the node's log" grep -qF "stderr ***" "$work/w.log"
-same "a result file is masked; other steps get nothing" "$(of a workflow start Others --wait | tr -d ' ')" '["***","[]"]'
+same "other steps get nothing" "$(of a workflow start Others --wait)" '"[]"'
+for step in Filed:db Printed:key Sized:key Jobbed:key Pool:db; do
+	id=$(of a workflow start "In${step%:*}")
+	has "a result with a secret fails: $step" "$(of a workflow wait "$id" 2>&1)" "contains the secret ${step#*:},"
+	is a 1 "SELECT attempts FROM pi_call WHERE instance = $id" || fail "$step was retried"
+done
 id=$(of a workflow start Tails)
 has "a value at the edge of the stderr tail" "$(of a workflow wait "$id" 2>&1)" "exit code 3: ***000"
 has "an undo step" "$(of a workflow logs "$id")" "undone with ***"
-has "an excerpt of invalid output" "$(of a workflow start Excerpts --wait 2>&1)" "0000***"
+has "invalid output has no excerpt" "$(of a workflow start Excerpts --wait 2>&1)" "contains the secret db,"
 has "the error of a pool call" "$(of a workflow start Pooledw fail --wait 2>&1)" "denied for ***"
 has "an invalid line of a pool child" "$(of a workflow start Pooledw break --wait 2>&1)" "0000***"
 until_true "a service's output" shows "serving ***" a job logs service
@@ -175,9 +189,8 @@ ended() { ls "$work"/w/allocations/*/exit >/dev/null 2>&1; }
 until_true "the task ends while its node is down" ended
 rm "$work/checked"
 restart w --role agent --join "$(address_of a)" --tag w=1
-same "its result is masked with the old value" "$(of a workflow wait "$gate")" '"late ***"'
-has "so is its log" "$(of a workflow logs "$gate")" "late ***"
-same "which warns once, on a line of its own" "$(of a workflow logs "$gate" | grep -c '| clusterd: warning: the result')" 1
+has "its result is checked for the old value" "$(of a workflow wait "$gate" 2>&1)" "contains the secret db,"
+has "its log is masked with that" "$(of a workflow logs "$gate")" "late ***"
 until_true "the health check still gets the old value" checked "$first"
 touch "$work/sick"
 until_true "the output of a failed check is masked" shows "exit code 1: ***" a sql "SELECT * FROM allocation" -o json

@@ -28,7 +28,7 @@ same "so is output that is no result" "$(ctl workflow logs garbled)" "Run#1 | no
 ctl workflow start Counted --key job --wait 2>/dev/null
 same "and that of a failed job" "$(ctl workflow logs job)" "Count#1 | said the job"
 until_true "and that of a step that timed out" logs_have slow "said before the timeout"
-has "an error names masking" "$(ctl workflow start Masked --wait 2>&1)" "masking a secret"
+has "an error names the secret" "$(ctl workflow start Masked --wait 2>&1)" "contains the secret"
 
 noisy=$(ctl workflow start Script 'seq 500 >&2; echo 1' --key noisy)
 ctl workflow wait noisy >/dev/null

@@ -5,6 +5,7 @@
 #include "interrupt.h"
 #include "job_query.h"
 #include "setting_options.h"
+#include "wire/start.h"
 #include "workflows/registration.h"
 
 #include "base/memory.h"
@@ -163,6 +164,10 @@ int run_job_dispatch(struct context *context, const struct arguments *arguments)
 		if (is_unknown)
 			tell_if_personal(context, arguments->values[0]);
 		return code;
+	}
+	if (check_same_start(reply.response, &context->error) != 0) {
+		reply_finish(&reply);
+		return report(context);
 	}
 	if (reply.response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_STARTED) {
 		id = started_id(reply.response->started);

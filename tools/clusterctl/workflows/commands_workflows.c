@@ -60,7 +60,7 @@
 	{"--signal", NULL, "NAME", \
 	"signal the unfinished workflow with --key, starting it if there is none"}, \
 	{"--signal-value", NULL, "JSON", "value of that signal, or - for standard input"}, \
-	{"--redeliver", NULL, NULL, "if the workflow ends without receiving that signal, send it to a new one, once"}, \
+	{"--redeliver", NULL, NULL, "also if the workflow fails or is cancelled without that signal, send it to a new one, but only once"}, \
 	{"--signal-key", NULL, "KEY", "key of that signal"}, \
 	{"--debounce", NULL, "DURATION", "begin when no start with --key has come for DURATION, with the last arguments"}, \
 	{"--debounce-max", NULL, "DURATION", "but at most DURATION after the first (default: ten times --debounce)"}
@@ -416,6 +416,8 @@ static const struct command_line commands[] = {
 				{"--same-versions", NULL, NULL,
                                  "keep the build that the workflow has used so far, and its process versions unless an "
                                  "earlier retry has taken the newest"},
+				{"--force", NULL, NULL,
+                                 "retry a function that has handled its failure, and keep all finished steps"},
 				BULK_FLAGS,
 			},
 		.run = run_retry,

@@ -198,14 +198,15 @@ int start_workflow(struct context *context, const char *name, const struct argum
 		                    : client_ask(context->client, &request, payload, &reply, &context->error);
 	if (code != 0 || each != NULL)
 		return code;
-	if (reply.response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_STARTED) {
+	if ((code = check_same_start(reply.response, &context->error)) == 0 &&
+	    reply.response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_STARTED) {
 		*ret_id = started_id(reply.response->started);
 		/* A signal and a debounce are meant for an existing workflow, and have their effect on it. */
 		if (body.signal[0] == '\0' && body.debounce_ms == 0)
 			tell_of_known_key(reply.response->started, body.key, "workflow");
 	}
 	reply_finish(&reply);
-	return 0;
+	return code;
 }
 
 int run_start(struct context *context, const struct arguments *arguments)
@@ -281,7 +282,8 @@ int run_move(struct context *context, const struct arguments *arguments)
 
 int run_retry(struct context *context, const struct arguments *arguments)
 {
-	const struct action_options options = {.same_versions = flag_given(arguments, "--same-versions")};
+	const struct action_options options = {.same_versions = flag_given(arguments, "--same-versions"),
+	                                       .force = flag_given(arguments, "--force")};
 	return run_action(context, arguments, "retry", &options);
 }
 

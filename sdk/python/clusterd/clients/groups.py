@@ -67,8 +67,8 @@ def _parameters(given: Mapping[str, Any]) -> dict[str, Any]:
 def _bulk_body(action: str, signal: Signal | None, from_ref: int | None, force: bool) -> dict[str, Any]:
     if (signal is not None) != (action == "signal"):
         raise TypeError("the action \"signal\", and no other, takes signal=clusterd.Signal(name, value)")
-    if action != "fork" and (from_ref is not None or force):
-        raise TypeError("only the action \"fork\" takes from_ref and force")
+    if action != "fork" and (from_ref is not None or (force and action != "retry")):
+        raise TypeError("only the action \"fork\" takes from_ref and force, and \"retry\" takes force")
     if signal is None:
         return fork_members(from_ref, force)
     body = {"name": signal.name, "value": to_checked_message(signal.value, f"the signal {signal.name}")}
@@ -127,7 +127,7 @@ class Groups(Base):
             filter: As for `instances`, but no value can be None.
             everything: Allows an empty filter.
             signal: What the action "signal" sends.
-            from_ref: As for `fork`, and so is `force`.
+            from_ref: As for `fork`, and so is `force`, which "retry" takes too.
             idempotency_key: With the same one, a repeated "signal" reaches no instance twice.
             progress: Is called with the result so far, after every page of instances.
         """

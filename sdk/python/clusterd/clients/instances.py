@@ -97,9 +97,13 @@ class Instances(Storage):
         """Continues a paused instance. Raises APIError "conflict" if it has finished."""
         self.transport.write("POST", self._path(instance, "/resume"))
 
-    def retry(self, instance: Instance) -> None:
-        """Continues a failed instance. Raises APIError "conflict" if it has not failed, or has compensated."""
-        pass_on_warning(self.transport.write("POST", self._path(instance, "/retry")))
+    def retry(self, instance: Instance, *, force: bool = False) -> None:
+        """Continues a failed instance.
+
+        Raises APIError "conflict" if it has not failed or, without `force`, if it has handled its failure.
+        """
+        body = encode({"force": True}) if force else None
+        pass_on_warning(self.transport.write("POST", self._path(instance, "/retry"), body))
 
     def fork(self, instance: Instance, *, from_ref: int | None = None, force: bool = False) -> int:
         """Starts a new instance with the arguments of this one, and returns its id.

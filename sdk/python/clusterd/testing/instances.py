@@ -25,13 +25,32 @@ T = TypeVar("T")
 
 @dataclasses.dataclass(eq=False)
 class Message:
-    """A signal, or with `answer` a request. `redeliver` starts another instance if this one never receives it."""
+    """A signal, or with `answer` a request. With `restart`, it came with a start, and may be redelivered."""
 
     name: str
     key: Any
     value: Any
     answer: Callable[[Entry], object] | None = None
-    redeliver: Callable[[], State] | None = None
+    restart: Callable[[], State] | None = None
+    redelivers: bool = False  # Once, and after any end. By default, it moves on after each completion.
+    has_moved: bool = False
+    has_returned: bool = False
+    began: bool = False  # Its start has created its instance.
+
+    def note_receiver(self, instance: State) -> None:
+        self.began, instance.is_signalled = not instance.is_signalled and not instance.journal, True
+
+    def moves_on_from(self, instance: State) -> bool:
+        if self.redelivers:
+            return not self.has_moved
+        is_in_vain = self.began and (self.has_moved or not instance.taken)
+        return (instance.end or {}).get("op") == "return" and not is_in_vain
+
+    def move(self) -> State:
+        assert self.restart
+        self.has_moved, successor = True, self.restart()
+        self.note_receiver(successor)
+        return successor
 
 
 def message_of(name: str, key: Any, value: Any) -> Message:
@@ -81,6 +100,7 @@ class State:
     open: dict[int, Entry] = dataclasses.field(default_factory=dict)  # The commands that have no outcome yet.
     signals: list[Message] = dataclasses.field(default_factory=list)
     taken: dict[int, Message] = dataclasses.field(default_factory=dict)  # The signal of each wait.
+    is_signalled: bool = False  # A signal with a start has reached it.
     children: dict[int, State] = dataclasses.field(default_factory=dict)
     owned: dict[int, State] = dataclasses.field(default_factory=dict)  # The children that end with it.
     waiters: list[tuple[State, int]] = dataclasses.field(default_factory=list)

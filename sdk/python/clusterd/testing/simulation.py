@@ -345,6 +345,12 @@ class Simulation:
             request = instance.requests.pop(command["request"], None)
             if request and request.answer:
                 request.answer(_failed(command, "refused") if "error" in command else {"value": command["value"]})
+        elif op == "unread":
+            instance.requests.pop(ref, None)
+            if not (signal := instance.taken.pop(ref)).has_returned:
+                signal.has_returned = True
+                instance.signals.insert(0, signal)
+                self._later(0, functools.partial(self._offer, instance))
         elif op == "cancel":
             instance.open.pop(ref, None)
             if ref in instance.taken:
@@ -415,8 +421,10 @@ class Simulation:
         message = Message(command["name"], command.get("key"), command.get("value"))
         if command["op"] == "ask":
             message.answer = lambda result: self._later(0, lambda: self._finish(sender, command["ref"], result))
-        if "workflow" in command and (command["op"] == "ask" or command.get("redeliver")):
-            message.redeliver = functools.partial(self._running, sender, command)
+        if "workflow" in command:
+            message.restart = functools.partial(self._running, sender, command)
+            message.redelivers = command["op"] == "ask" or bool(command.get("redeliver"))
+            message.note_receiver(self._keys[command["instance_key"]])
         return message
 
     def _definition(self, instance: State, name: str) -> Definition:
@@ -428,6 +436,9 @@ class Simulation:
     def _start_child(self, parent: State, command: Entry) -> None:
         ref, key = command["ref"], command.get("key")
         child = self._keys.get(key or "")
+        if child and child.arguments != command["args"]:
+            refusal = _error("error", f"the key \"{key}\" already started workflow {child.id} with other arguments")
+            return self._later(0, lambda: self._finish(parent, ref, refusal))
         if child is None:
             child = self._create(self._definition(parent, command["name"]), command["args"], command)
             if key:
@@ -481,13 +492,16 @@ class Simulation:
     def _signal(self, instance: State, signal: Message) -> None:
         if instance.end is None:
             instance.signals.append(signal)
-            if outcome := self._take_signal(instance):
-                self._record(instance, outcome)
-        elif signal.redeliver:
-            successor, signal.redeliver = signal.redeliver(), None
+            self._offer(instance)
+        elif signal.restart and signal.moves_on_from(instance):
+            successor = signal.move()
             self._later(0, lambda: self._signal(successor, signal))
         else:
             _leave_unanswered(signal, "NotReceived")
+
+    def _offer(self, instance: State) -> None:
+        if instance.end is None and (outcome := self._take_signal(instance)):
+            self._record(instance, outcome)
 
     def _take_signal(self, instance: State) -> Entry | None:
         if not instance.signals or instance.cancel == "asked":

@@ -3,7 +3,7 @@ import { checkOutsideRun, scopes, type Scope } from "../ambient.js";
 import { logLine, type Call } from "../calls.js";
 import { checkOptions, nameOf, wholeNumber } from "../definitions.js";
 import type { Arguments, Step, Workflow } from "../definitions.js";
-import { CancelledError, describe } from "../errors.js";
+import { CancelledError, describe, noteBirth } from "../errors.js";
 import { ORIGIN } from "../middleware.js";
 import { checkLabel, linkMembers, type InstanceId, type LinkOptions } from "../options.js";
 import { openStream, type Stream } from "../outbox.js";
@@ -32,9 +32,10 @@ import {
   targetMembers,
 } from "./members.js";
 import type { Origin } from "./operations.js";
+import { Pending, REF, Unread } from "./pending.js";
 import { Received } from "./request.js";
 import { Run } from "./run.js";
-import { checkInFunction, currentPlayer } from "./turns.js";
+import { checkInFunction } from "./turns.js";
 import { DEFAULTS } from "./verdicts.js";
 
 const WITHOUT_RESULT = ["sleep", "send", "stop"];
@@ -43,44 +44,24 @@ const TRACEPARENT = /^00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}$/;
 
 type ResultOf<R> = R extends () => infer Returned ? Awaited<Returned> : Awaited<R>;
 
-const REF = Symbol("ref");
-
 type Issued<T> = Operation<T> & { [REF]: number };
 
 const cancelling = (cancel: () => void) => checked("operation", "cancel", cancel);
 
-/** The promise of an operation. Every `await` and `then` reads its `constructor`, and so tells that it has a handler. */
-class Pending<T> extends Promise<T> {
-  [REF] = 0;
-  execution?: Execution;
-  isAwaited = false;
-  /** The name of the signal that a wait has received. */
-  taken?: string;
-
-  get ["constructor"](): unknown {
-    const attempt = scopes.getStore()?.call;
-    if (attempt && this.execution?.isSilent) void attempt.source?.replayer().follow(attempt, this.execution, this[REF]);
-    if (currentPlayer()) this.isAwaited = true;
-    return Promise;
-  }
-}
-
-/** Warns of what a race would hide: the error of a function that loses, and a signal that a loser has taken. */
+/** Warns of what a race would hide: the error of a function that loses. */
 function reportLosers({ warn }: Execution, racers: readonly Racer[], entrants: Promise<unknown>[]): void {
-  const unread = entrants.map((entrant) => entrant instanceof Pending && !entrant.isAwaited && entrant.taken);
-  if (!unread.some(Boolean) && !racers.some((racer) => typeof racer === "function")) return;
+  if (!racers.some((racer) => typeof racer === "function")) return;
   let settled = 0;
   for (const [index, entrant] of entrants.entries()) {
-    const onResult = () => {
-      if (settled++ === 0 || !unread[index]) return;
-      warn(`the wait for the signal ${unread[index]} lost a race after it had taken one; begin it inside ctx.race()`);
-    };
     const onError = (error: unknown) => {
       if (settled++ === 0 || typeof racers[index] !== "function" || error instanceof CancelledError) return;
       const { message, traceback } = describe(error);
       warn(`a loser of ctx.race() has thrown an error: ${traceback || message}`);
     };
-    entrant.then(onResult, onError);
+    // This handler reads no signal.
+    const readers = (entrant as Pending<unknown>).readers;
+    void Promise.prototype.then.call(entrant, () => settled++, onError);
+    if (entrant instanceof Pending) entrant.readers = readers ?? 0;
   }
 }
 
@@ -105,8 +86,8 @@ interface IssueOptions {
  * that JSON cannot hold. `Args` is the type of the arguments for `restart`.
  *
  * A cancellation waits for a running `run` that is not `interruptible`. Its result comes first, unless it would begin a
- * cleanup such as a `finally` block. `workflow retry` is refused if the function has compensated for an error, which the
- * worker can tell for a NonRetryableError, the error of an operation, and an error that has one of these as its `cause`.
+ * cleanup such as a `finally` block. `workflow retry` needs `--force` if an operation has handled the error that ended the
+ * function.
  */
 export class Context<Args = object> {
   readonly #execution: Execution;
@@ -172,9 +153,12 @@ export class Context<Args = object> {
     let settle!: (value: unknown) => void;
     let fail!: (error: unknown) => void;
     const operation = new Pending<unknown>((resolve, reject) => ((settle = resolve), (fail = reject)));
-    const reject = (error: unknown) => scopes.run({ player: execution }, fail, error); // For strays.ts.
+    const reject = (error: unknown) => {
+      if (operation.readers === undefined) noteBirth((operation.unseen = error), false);
+      scopes.run({ player: execution }, fail, error); // For strays.ts.
+    };
     const resolve = (outcome: Success) => {
-      if (op === "signal") operation.taken = name;
+      if (op === "signal") (execution.unread ??= new Unread()).note(operation[REF], operation);
       if (op === "run" && outcome.isPlain) return settle(outcome.value);
       settle(WITHOUT_RESULT.includes(op) ? undefined : convert(outcome.value, outcome));
     };
@@ -362,8 +346,8 @@ export class Context<Args = object> {
       const received = new Received<T>(outcome.name ?? name, outcome, this.#execution);
       return schema || several ? received : give(received);
     };
-    const issue = <U>(ms: number | undefined) =>
-      this.#issue<U>("signal", name, members + member("timeout_ms", ms), { convert });
+    const issue = <U>(ms: number | undefined, more = "") =>
+      this.#issue<U>("signal", name, members + member("timeout_ms", ms) + more, { convert });
     const limitMs = wholeNumber("timeoutMs", timeoutMs);
     if (!schema && !several) return issue<Given>(limitMs);
     let wait = issue<Received<T>>(limitMs);
@@ -371,19 +355,26 @@ export class Context<Args = object> {
     const firstValid = async (): Promise<Given> => {
       for (;;) {
         const received = await wait;
+        let isDropped = false;
         try {
           const what = `signal ${received.name}`;
           if (schema && received.name)
             received.value = await this.#execution.validate(schema, received.value, what, wait[REF], received.strict);
-          if (received.name) return give(received); // Without one, the cluster asks for the names that this code has.
+          // Without a name, the cluster asks for the names that this code has.
+          if (received.name) return (this.#execution.unread!.note(wait[REF], valid), give(received));
         } catch (error) {
           this.log(`ignored a signal: ${describe(error).message}`);
           received.refuseAsInvalid(error);
+          isDropped = !received.hasCaller && !(several && this.#execution.origin.isOld);
         }
-        wait = issue(limitMs && Math.max(1, startedMs + limitMs - this.#execution.timeMs));
+        wait = issue(
+          limitMs && Math.max(1, startedMs + limitMs - this.#execution.timeMs),
+          isDropped ? ',"dropped":true' : "",
+        );
       }
     };
-    return Object.assign(firstValid(), { cancel: cancelling(() => wait.cancel()), [REF]: -1 });
+    const valid: Pending<Given> = Pending.adopt(firstValid());
+    return Object.assign(valid, { cancel: cancelling(() => wait.cancel()), [REF]: -1 });
   }
 
   /**

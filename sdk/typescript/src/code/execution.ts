@@ -4,7 +4,7 @@ import { AsyncResource } from "node:async_hooks";
 import { scopes, type Scope } from "../ambient.js";
 import { ConversionError } from "../converters.js";
 import { describeIssues, type Schema, type WorkflowCode } from "../definitions.js";
-import { CancelledError, ClusterdError, describe, errorClock, StepError, wasCreatedBefore } from "../errors.js";
+import { CancelledError, ClusterdError, describe, StepError } from "../errors.js";
 import { leavesBodyAlone, RECEIVED, through } from "../middleware.js";
 import { Outbox } from "../outbox.js";
 import { pack, packExact, sendableText, unpack, unpackExact } from "../values.js";
@@ -15,8 +15,11 @@ import { outline } from "./defaults.js";
 import { Draws } from "./draws.js";
 import { Failures, holdsEnd } from "./failures.js";
 import type { Journal, Outcome, Recorded, Success } from "./journal.js";
+import { IGNORED, LOST_VERDICT, NOT_DURABLE, notIssued } from "./mistakes.js";
 import { ancestry, errorOf, holdBack, isMessage, isOptional, isStep, label, sourceLine } from "./operations.js";
 import { clientWrite, type Command, type Issue, type Open, type Origin } from "./operations.js";
+import type { Unread } from "./pending.js";
+import { Retrying } from "./retrying.js";
 import type { Run } from "./run.js";
 import { currentPlayer, takeTurns } from "./turns.js";
 import { addNewMembers, DEFAULTS, fieldsOf, fromPart, isUnchanged, pathsRead, toPart } from "./verdicts.js";
@@ -24,11 +27,6 @@ import type { Verdict } from "./verdicts.js";
 
 const WARNINGS_MAX = 100;
 const COMMANDS_MAX = 200_000; // Twice the operations of a journal, so only an endless loop gets here.
-const LOST_VERDICT = "a replay may get another value, because the output of a schema was not recorded: ";
-const IGNORED = "is gone, so the function would now take a signal that it has ignored";
-const NOT_DURABLE =
-  "the function awaits something that is not durable, such as a timer, a file or fetch(); use ctx.sleep() to wait, " +
-  "and put I/O inside ctx.run()";
 
 export class Execution {
   commands: Command[] = []; // The commands that have not been sent.
@@ -63,6 +61,8 @@ export class Execution {
   position = 0;
   timeMs = 0;
 
+  unread?: Unread;
+
   readonly #open = new Map<number, Open>();
   readonly #changes = new Map<string, boolean>();
   readonly #context = new AsyncResource("clusterd.workflow"); // `enterWith` in the function changes only this.
@@ -91,7 +91,7 @@ export class Execution {
   #nextRef = 0;
   readonly #draws = new Draws();
   #cancelled = false;
-  #issued = 1; // Counts operations, to tell whether one followed an error.
+  readonly #retrying = new Retrying();
   #settled = 0;
   #endedBy = "";
   #strayed?: Error;
@@ -108,7 +108,7 @@ export class Execution {
 
   /** Whether a new run may start before it is recorded. It waits for new defaults, and for cancelled attempts. */
   mayStart(run: Run): boolean {
-    return !this.#replaying && !this.#hasNewDefaults && !this.#cancelComes && !run.isCleanUp && !run.waitsForCall;
+    return !this.isAnswered && !this.#hasNewDefaults && !this.#cancelComes && !run.isCleanUp && !run.waitsForCall;
   }
 
   /** Whether the body has yet to begin. The start then does not count as answered, so any worker takes it as new. */
@@ -131,10 +131,11 @@ export class Execution {
       while (index < outcomes.length && outcomes[index]!.seq <= this.position) index++;
       const outcome = outcomes[index];
       if (this.over) return false;
+      this.unread?.giveBack(this, false);
       if (this.#releaseBody) {
         if (!outcome || outcome.seq > until) return false;
         // The body begins before the next outcome, with the time, position and random values of the start.
-        errorClock.now = this.#issued;
+        this.#retrying.resume();
         this.#releaseBody();
         this.#releaseBody = undefined;
         return true;
@@ -204,7 +205,7 @@ export class Execution {
   endReplay(): void {
     this.#skipChanges();
     for (const recorded of this.#recorded?.values() ?? []) {
-      if (recorded.ref >= this.#nextRef && !isOptional(recorded)) this.#differ(recorded.ref, this.#state());
+      if (recorded.ref >= this.#nextRef && !isOptional(recorded)) this.#differ(recorded.ref);
       else if (recorded.cancelled && !this.over && this.#open.has(recorded.ref))
         this.#differ(recorded.ref, "still waits for it", ", which was then cancelled");
     }
@@ -234,12 +235,7 @@ export class Execution {
     this.onStall?.(message);
   }
 
-  #state(): string {
-    const [waiting] = this.#open.values();
-    return this.#endedBy || `does not issue it${waiting ? `, and waits for ${label(waiting)}` : ""}`;
-  }
-
-  #differ(ref: number, code: string, more = ""): void {
+  #differ(ref: number, code = this.#endedBy || notIssued(this.#open), more = ""): void {
     const recorded = this.#recorded?.get(ref);
     this.block(
       "mismatch",
@@ -258,7 +254,7 @@ export class Execution {
     }
     this.timeMs = outcome.time_ms;
     this.#draws.follow(outcome);
-    errorClock.now = this.#issued;
+    this.#retrying.resume("ref" in outcome ? outcome.ref : -outcome.seq);
     if (outcome.type === "start") {
       this.#firstRef = this.#nextRef = outcome.first_ref;
       const args = unpack(outcome.args);
@@ -293,7 +289,7 @@ export class Execution {
       if (open && outcome.type === "result" && outcome.traceparent && !this.isRepeating)
         for (const middleware of this.code.middleware)
           middleware[RECEIVED]?.(this, outcome.name ?? open.name, outcome.traceparent);
-      if (outcome.ref >= this.#nextRef) this.#differ(outcome.ref, this.#state());
+      if (outcome.ref >= this.#nextRef) this.#differ(outcome.ref);
       else if (outcome.type === "result") open?.resolve(outcome);
       else open?.reject(this.failures.of(outcome.ref, open, errorOf(open, outcome.error)));
     }
@@ -375,6 +371,7 @@ export class Execution {
 
   #end(text: string, description: string, ending?: Execution["ending"], extras?: string): void {
     if (this.over) return;
+    if (ending?.state !== "failed") this.unread?.giveBack(this, true);
     // A wait may have taken a message that the function has not had. It goes back to the front of its queue.
     for (const [ref, { op }] of ending?.state === "failed" ? [] : [...this.#open].reverse())
       if (op === "signal") this.commands.push({ text: `{"op":"cancel","ref":${ref}}` });
@@ -429,7 +426,7 @@ export class Execution {
     if (!recorded) {
       // A journal without a record gets one only for a value that the schema changes. Invalid arguments need none: they
       // fail the instance, and a retry asks the schema again.
-      const isNew = isAlive && !this.#replaying;
+      const isNew = isAlive && !this.isAnswered;
       const renamed = isAlive ? renamedMember(given, output, given, this.trial ? undefined : read) : undefined;
       if (renamed && this.doubts) this.doubts.push(`the schema of ${what} ${renamed}`);
       else noteRenamed(this, what, renamed);
@@ -461,7 +458,7 @@ export class Execution {
 
   #record(verdict: () => Verdict): void {
     // Every refusal would cause another replay. If a refusal is the only operation, the body has been waiting for it.
-    if (this.#hasRefusedVerdict && (this.#replaying || this.#recorded?.size === 1)) return;
+    if (this.#hasRefusedVerdict && (this.isAnswered || this.#recorded?.size === 1)) return;
     try {
       this.#unrecorded.push(packExact(verdict(), "the output of a schema"));
     } catch (error) {
@@ -471,7 +468,7 @@ export class Execution {
   }
 
   #recordVerdicts(): void {
-    if (this.#unrecorded.length === 0 || this.#replaying) return;
+    if (this.#unrecorded.length === 0 || this.isAnswered) return;
     this.#skipChanges();
     if (this.#recorded?.has(this.#nextRef)) return;
     for (const { op, name } of this.#hasNewFields ? this.#open.values() : [])
@@ -491,7 +488,7 @@ export class Execution {
   }
 
   /** Adds a warning to the log, unless it has been given, in this execution or before the replay. */
-  readonly warn = (message: string, isOld = this.#replaying): void => {
+  readonly warn = (message: string, isOld = this.isAnswered): void => {
     if (this.isNewWarning(message) && !isOld) this.logged += `warning: ${sendableText(message, 16000)}\n`;
   };
 
@@ -501,7 +498,7 @@ export class Execution {
 
   /** A write among the answered outcomes is sent: release 0.10 has done so, and its instances must replay. */
   noteRequest(writes: boolean): void {
-    if (writes && (!this.#replaying || this.blocked || this.trial || this.doubts)) {
+    if (writes && (!this.isAnswered || this.blocked || this.trial || this.doubts)) {
       this.block("mismatch", clientWrite());
       throw new ClusterdError(this.blocked!.message);
     }
@@ -515,12 +512,12 @@ export class Execution {
   #fail(thrown: unknown, hasStack = true): void {
     const { type, message, traceback, extras } = describe(thrown);
     const error = thrown instanceof StepError ? sendableText(thrown.summary, 4000) : message;
-    if ((this.trial || this.doubts) && this.#replaying)
+    if ((this.trial || this.doubts) && this.isAnswered)
       return this.block("error", `the function throws ${type}: ${error}`);
-    const compensated = wasCreatedBefore(thrown, this.#issued);
+    const retry = this.#retrying.members(thrown, (one) => this.#failures?.sourceOf(one));
     const command = { op: "fail", error, type, traceback: hasStack ? traceback : "", settled: this.#settled };
     this.#end(
-      JSON.stringify({ ...command, compensated }),
+      JSON.stringify({ ...command, ...(this.origin.isOld ? { compensated: retry.compensated } : retry) }),
       `throws ${type}: ${error}`,
       { state: "failed", error },
       extras,
@@ -548,10 +545,10 @@ export class Execution {
 
   /** Whether this code has run before, or runs only to be compared. */
   get isRepeating(): boolean {
-    return this.#replaying || this.isSilent || Boolean(this.blocked);
+    return this.isAnswered || this.isSilent || Boolean(this.blocked);
   }
 
-  get #replaying(): boolean {
+  get isAnswered(): boolean {
     return this.position <= this.#answered;
   }
 
@@ -596,7 +593,7 @@ export class Execution {
     this.#open.set(ref, { op, name, instance, isDetached, resolve, reject, run, branch, position });
     this.#issues?.set(ref, { op, name, position, isCancelled: false });
     this.#settled = Math.ceil(this.position);
-    errorClock.now = ++this.#issued;
+    this.#retrying.issued(ref);
     // The clean-up of a race's loser must not overtake the attempts that were cancelled with it.
     const isCleanUp = isStep(open) && ancestry(branch).some((one) => one.cancellation && !one.isShield);
     const trace = isMessage(open) && this.outgoingTrace ? `,"traceparent":"${this.outgoingTrace}"` : "";
@@ -614,6 +611,7 @@ export class Execution {
   cancel(ref: number, message: string): void {
     const open = this.#open.get(ref);
     if (open && isStep(open)) this.interrupted.push(open.name);
+    this.unread?.abandon(ref);
     this.#cancel(ref, message);
   }
 
@@ -621,6 +619,7 @@ export class Execution {
     const open = this.#open.get(ref);
     if (!open || !this.#isAlive()) return;
     this.#open.delete(ref);
+    this.#retrying.cancelled(ref);
     if (open.run) this.cancelledRuns.push(ref);
     if (!this.#recorded?.get(ref)?.cancelled) this.commands.push({ text: `{"op":"cancel","ref":${ref}}` });
     open.reject(new CancelledError(message));
@@ -659,7 +658,7 @@ export class Execution {
     if (!this.#mayAct()) return true;
     if (!this.#changes.has(name)) this.#skipChanges(name);
     if (!this.#changes.has(name)) {
-      const isNew = !this.#replaying && !this.#recorded?.has(this.#nextRef);
+      const isNew = !this.isAnswered && !this.#recorded?.has(this.#nextRef);
       this.#changes.set(name, isNew);
       if (isNew) this.commands.push({ text: `{"op":"changed","ref":${this.#nextRef++},"name":${encodedName}}` });
     }
@@ -668,7 +667,7 @@ export class Execution {
 
   /** Issues a command that is not an operation, and that a replay does not repeat. */
   tell(op: string, members: string): void {
-    if (this.#mayAct() && !this.#replaying) this.commands.push({ text: `{"op":"${op}"${members}}` });
+    if (this.#mayAct() && !this.isAnswered) this.commands.push({ text: `{"op":"${op}"${members}}` });
   }
 
   write(stream: string, text: string): void {
@@ -681,7 +680,7 @@ export class Execution {
 
   log(line: string): void {
     if (scopes.getStore()?.isProbe) return;
-    if (!this.over && !this.#replaying && this.logged.length < 1 << 20) this.logged += line;
+    if (!this.over && !this.isAnswered && this.logged.length < 1 << 20) this.logged += line;
   }
 
   /** Calls `reject` instead if a result has overtaken a cancellation, which the function is about to get. */

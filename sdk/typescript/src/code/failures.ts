@@ -33,6 +33,10 @@ export class Failures {
     return error;
   }
 
+  sourceOf(error: Error): number | undefined {
+    return this.#sources.get(error)?.ref;
+  }
+
   /** The outcome of a start is that of its child. Only `identify` tells whether the cluster has made a detached one. */
   checks(open: Map<number, Open>): [start: number, check: Omit<Open, "branch" | "run" | "position">][] {
     const starts = [...this.#detached, ...[...open].flatMap(([ref, { isDetached }]) => (isDetached ? ref : []))];

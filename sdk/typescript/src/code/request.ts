@@ -49,6 +49,10 @@ export class Received<T> implements Request<T> {
     this.#send(`,"error":${encode(sendableText(message, 4000))}${more}`);
   };
 
+  get hasCaller(): boolean {
+    return this.#id !== undefined;
+  }
+
   acceptAsSignal(): void {
     this.#send(',"value":null');
   }

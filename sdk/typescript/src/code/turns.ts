@@ -139,7 +139,9 @@ function endTurn(): void {
   setCurrent(undefined);
   for (let promise; (promise = created.pop());) {
     const watched = promise;
-    if (!isHandled(watched)) watched.catch((error) => isHandled(watched) || player?.noteRejection(watched, error));
+    if (isHandled(watched)) continue;
+    // An operation's own `then` would count this as a read.
+    void Promise.prototype.then.call(watched, null, (error) => isHandled(watched) || player?.noteRejection(watched, error));
   }
 }
 

@@ -1,5 +1,6 @@
 // What a cluster does for one instance, in memory: it keeps the journal and carries out the function's commands.
 import { AsyncResource } from "node:async_hooks";
+import { isDeepStrictEqual } from "node:util";
 import { Attempt, recordedTraceback, type Result, type Work } from "../calls.js";
 import { replay, textOf } from "../code/answer.js";
 import { delayedCancel, placeCancel } from "../code/cancellation.js";
@@ -57,9 +58,17 @@ interface Signal {
   value: unknown;
   /** Set for a request. */
   respond?: (reply: Reply) => void;
-  /** Returns the instance that gets it if this one ends without having received it. */
-  redeliver?: () => Model | undefined;
+  /** Repeats its start, if it came with one, for the case that its instance ends without having received it. */
+  restart?: () => Started | undefined;
+  /** It moves once, and after any end. By default, it moves on after each completion. */
+  redelivers?: boolean;
+  /** Set if its start has created its instance. */
+  began?: boolean;
+  hasMoved?: boolean;
+  hasReturned?: boolean;
 }
+
+type Started = { model: Model; existed: boolean };
 
 export type Reply = { value: unknown } | { error: Failure };
 
@@ -152,7 +161,7 @@ export class Model {
     if (this.#open.delete(ref)) this.#record({ type: "failure", ref, error });
   }
 
-  signal(name: string, key: unknown, value: unknown, more?: Pick<Signal, "respond" | "redeliver">): void {
+  signal(name: string, key: unknown, value: unknown, more?: Partial<Signal>): void {
     this.#arrive({ name, key: encodePlain(key), value, ...more });
   }
 
@@ -331,6 +340,7 @@ export class Model {
   #carryOut(command: Command, run: Run | undefined): void {
     const { op, ref, name } = command;
     if (op === "cancel") return this.#cancelOperation(ref);
+    if (op === "unread") return this.#returnUnread(ref);
     if (op === "publish") return void this.published.set(name, command.value);
     if (op === "label")
       return void (command.value === null ? this.labels.delete(name) : this.labels.set(name, command.value as string));
@@ -375,8 +385,10 @@ export class Model {
   #returnMessages(): void {
     for (const message of this.#messages.splice(0)) {
       if (typeof message !== "object") continue;
-      const next = message.redeliver?.();
-      if (next) next.#arrive({ ...message, redeliver: undefined });
+      const { redelivers, began, hasMoved } = message;
+      const isInVain = began && (hasMoved || this.#taken.size === 0);
+      const next = (redelivers ? !hasMoved : this.state === "completed" && !isInVain) && message.restart?.();
+      if (next) next.model.#arrive({ ...message, began: !next.existed, hasMoved: true });
       else message.respond?.(this.#unansweredError("NotReceived", "ended"));
     }
   }
@@ -460,6 +472,11 @@ export class Model {
     const started = this.world.start(name, args, placement);
     if (!started) return this.#reject(ref, { cause: "not_found", message: `there is no workflow ${name}` });
     const { model, existed } = started;
+    if (existed && !isDeepStrictEqual(model.args, args))
+      return this.#reject(ref, {
+        cause: "error",
+        message: `the key already started workflow ${model.id} with other arguments`,
+      });
     this.#await(ref, model, !existed && !detached);
   }
 
@@ -480,23 +497,24 @@ export class Model {
   #reachOther(command: Command): void {
     const { op, ref, child, workflow, name, key, value, timeout_ms } = command;
     const target = command.instance ?? command.instance_key;
-    const start = () => this.world.start(workflow!, command.args, { key: command.instance_key, reuseKey: true })?.model;
-    const model = workflow ? start() : target ? this.world.instance(target) : this.#children.get(child)?.model;
+    const start = () => this.world.start(workflow!, command.args, { key: command.instance_key, reuseKey: true });
+    const started = workflow ? start() : undefined;
+    const model = workflow ? started?.model : target ? this.world.instance(target) : this.#children.get(child)?.model;
     if (!model || ((op === "send" || op === "ask") && model.state !== "running"))
       return this.#reject(ref, {
         cause: "not_found",
         message: `${target ? `workflow ${target}` : "the child"} is not running`,
       });
-    const redeliver = workflow && (op === "ask" || command.redeliver) ? start : undefined;
+    const way = started && { restart: start, redelivers: op === "ask" || command.redeliver, began: !started.existed };
     if (op === "await") return this.#await(ref, model, false);
     if (op === "ask") {
       const respond = (reply: Reply) =>
         "error" in reply ? this.#reject(ref, reply.error) : this.#resolve(ref, reply.value);
       if (timeout_ms !== undefined)
         this.#setTimer(timeout_ms, () => this.#reject(ref, { cause: "timeout", message: "timed out" }));
-      return model.signal(name, key, value, { respond, redeliver });
+      return model.signal(name, key, value, { respond, ...way });
     }
-    if (op === "send") model.signal(name, key, value, { redeliver });
+    if (op === "send") model.signal(name, key, value, way);
     this.#resolve(ref, op === "identify" ? model.id : null);
     if (op === "stop") model.cancel();
   }
@@ -514,6 +532,13 @@ export class Model {
     this.#attempted.delete(ref);
     const child = this.#children.get(ref);
     if (child?.attached) child.model.cancel();
+  }
+
+  #returnUnread(ref: number): void {
+    const signal = this.#taken.get(ref);
+    if (signal && !signal.hasReturned) this.#messages.unshift({ ...signal, hasReturned: true });
+    this.#taken.delete(ref);
+    this.#unanswered.delete(ref);
   }
 
   #cancelOpen(): void {

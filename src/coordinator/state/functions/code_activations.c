@@ -25,7 +25,7 @@
 
 /* --- sending --- */
 
-static struct text *activation_input(const struct code_state *state)
+static struct text *activation_input(const struct machine *machine, const struct code_state *state)
 {
 	struct buffer text = BUFFER_EMPTY;
 	struct json_writer json = {.out = &text};
@@ -35,6 +35,8 @@ static struct text *activation_input(const struct code_state *state)
 	json_write_uint(&json, "until", state->is.until);
 	if (state->token[0] != '\0')
 		json_write_string(&json, "token", state->token);
+	if (machine->version >= FEATURE_SETTLED_ENDS)
+		json_write_uint(&json, "version", machine->version);
 	if (state->is.retried != 0)
 		json_write_uint(&json, "retried", state->is.retried);
 	if (state->inbox_whole) {
@@ -60,7 +62,7 @@ struct call *activation_create(struct machine *machine, struct code_state *state
 	struct call *activation = state->activation = call_create(machine, state->owner, ref, INSTANCE_CALL_PROCESS);
 	activation->process = activation_duty(state);
 	activation->name = activation->process->name;
-	activation->args = activation_input(state);
+	activation->args = activation_input(machine, state);
 	return activation;
 }
 
@@ -454,10 +456,17 @@ int code_fail(struct machine *machine, struct running *running, const struct cod
 	running->code->is.settled = command->settled;
 	running->code->is.compensated = command->compensated;
 	buffer_clear(text);
-	if (command->error.details.size != 0 || command->error.caused_by.size != 0) {
-		code_error_write(
-			(struct code_error){.details = command->error.details, .caused_by = command->error.caused_by},
-			&(struct json_writer){.out = text});
+	if (command->error.details.size + command->error.caused_by.size + command->failures.size +
+	            command->handlers.size !=
+	    0) {
+		struct json_writer json = {.out = text};
+		json_begin_object(&json, NULL);
+		code_error_write_details(command->error, &json);
+		if (command->failures.size != 0)
+			json_write_raw(&json, "failures", command->failures);
+		if (command->handlers.size != 0)
+			json_write_raw(&json, "handlers", command->handlers);
+		json_end_object(&json);
 		running->code->exception = text_create(buffer_slice(text));
 		buffer_clear(text);
 	}
@@ -481,7 +490,8 @@ static int restart(struct machine *machine, struct running *running, const struc
 	if (value_check_size(machine, "the arguments of restart", command->value, &why) != 0)
 		return fail_by_limit(machine, running, &why);
 	for (struct call *call = running->calls; call != NULL && code == 0; call = call->next) {
-		if (call->state < CALL_DONE && call != state->activation)
+		if ((code = child_leave_detached(machine, call)) == 0 && call->state < CALL_DONE &&
+		    call != state->activation)
 			code = operation_cancel(machine, running, call->ref);
 	}
 	if (code == 0)
@@ -509,6 +519,8 @@ static int apply_other(struct machine *machine, struct running *running, const s
 	switch (command->op) {
 	case CODE_CANCEL:
 		return operation_cancel(machine, running, command->ref);
+	case CODE_UNREAD:
+		return wait_unread(machine, running, command->ref);
 	case CODE_REPLY:
 		return request_reply(machine, running, command);
 	case CODE_LABEL:

@@ -111,7 +111,7 @@ static int check_start(const struct running *parent, const struct code_command *
 static int warn_of_other_arguments(struct machine *machine, const struct catalog_link *link, struct slice args)
 {
 	struct catalog_instance row;
-	if (machine->version < FEATURE_ORDERED_RETRIES)
+	if (machine->version < FEATURE_ORDERED_RETRIES || machine->version >= FEATURE_SETTLED_ENDS)
 		return 0;
 	int code = catalog_instance_read(machine->catalog, link->child, &row);
 	if (code != 0 || same_value(row.args, args))
@@ -122,11 +122,26 @@ static int warn_of_other_arguments(struct machine *machine, const struct catalog
 	                      link->ref, link->child);
 }
 
+/* Sets `why` if the instance with the key is not what the operation asks for. */
+static int compare_with_holder(struct machine *machine, const struct instance_origin *origin, uint64_t holder,
+                               struct error *why)
+{
+	struct catalog_instance row;
+	int code = catalog_instance_read(machine->catalog, holder, &row);
+	if (code == 0 && (!same_value(row.args, origin->args) ||
+	                  (origin->queue.size != 0 && !slice_equal(row.queue, origin->queue))))
+		error_set(why, ERR_CONFLICT,
+		          "the key \"%.*s\" already started workflow %" PRIu64
+		          " with other arguments or in another queue",
+		          SLICE_ARGS(origin->key), holder);
+	return code;
+}
+
 static int start_or_join(struct machine *machine, struct call *call, const struct code_command *command,
                          const struct instance_origin *origin)
 {
 	struct catalog_link link = {.parent = call->owner->id, .ref = call->ref, .detached = command->detached};
-	struct error why;
+	struct error why = {0};
 	int code = origin->key.size != 0
 	                   ? catalog_instance_by_key(machine->catalog, origin->key, command->name, &link.child)
 	                   : ERR_NOT_FOUND;
@@ -147,6 +162,9 @@ static int start_or_join(struct machine *machine, struct call *call, const struc
 	if (code != 0 && code != ERR_NOT_FOUND)
 		return code;
 	link.started = code != 0;
+	if (!link.started && machine->version >= FEATURE_SETTLED_ENDS &&
+	    ((code = compare_with_holder(machine, origin, link.child, &why)) != 0 || why.code != 0))
+		return code != 0 ? code : operation_refuse(machine, call, &why);
 	if (link.started)
 		link.child = machine->next_instance; /* The link comes first, since the child may finish at once. */
 	code = link_child(machine, call, &link);
@@ -287,6 +305,20 @@ int child_abandon(struct machine *machine, const struct call *call, bool termina
 	return code;
 }
 
+int child_leave_detached(struct machine *machine, struct call *call)
+{
+	struct catalog_link link = {0};
+	if (machine->version < FEATURE_SETTLED_ENDS || call->kind != INSTANCE_CALL_CHILD || call->state >= CALL_DONE)
+		return 0;
+	int code = catalog_link_of_parent(machine->catalog, call->owner->id, call->ref, &link);
+	if (link.detached) {
+		call->state = CALL_DONE;
+		call->returned_ms = machine->now;
+		call_dirty(machine, call);
+	}
+	return code;
+}
+
 /* A key is passed on only to an instance that will exist. */
 static bool can_start(struct machine *machine, const struct code_command *command)
 {
@@ -374,11 +406,13 @@ static int tell_relatives(struct machine *machine, struct running *running, cons
 	                                         : 0;
 	if (code != 0 || running->code == NULL)
 		return code;
-	for (const struct call *call = running->calls; call != NULL && code == 0; call = call->next) {
-		if (call->kind == INSTANCE_CALL_CHILD && call->state < CALL_DONE)
+	bool has_failed = strcmp(finished->state, "failed") == 0; /* A retry goes on waiting for a detached child. */
+	for (struct call *call = running->calls; call != NULL && code == 0; call = call->next) {
+		code = has_failed ? 0 : child_leave_detached(machine, call);
+		if (code == 0 && call->kind == INSTANCE_CALL_CHILD && call->state < CALL_DONE)
 			code = child_abandon(machine, call, terminated);
 	}
-	return code != 0 ? code : code_save_finished(machine, running->code, strcmp(finished->state, "failed") == 0);
+	return code != 0 ? code : code_save_finished(machine, running->code, has_failed);
 }
 
 int code_finishing(struct machine *machine, struct running *running, const struct effect *finished, bool terminated)

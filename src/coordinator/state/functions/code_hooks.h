@@ -48,6 +48,8 @@ int code_signal_arrived(struct machine *machine, struct call *wait, struct slice
                         struct slice value);
 /* A signal without a key has been queued, because no open wait has its name. */
 int code_signal_unmatched(struct machine *machine, struct running *running);
+/* Sets a refusal if the value does not fit the type of the wait that would get it. */
+int code_check_signal(struct machine *machine, const struct call *wait, struct slice value, struct answer *ret_answer);
 
 /* code_journal.c: these two close a call and add its outcome to the journal. */
 int code_call_returned(struct machine *machine, struct call *call, struct text *take_result, struct slice metadata);
@@ -66,7 +68,10 @@ void code_news_release(struct machine *machine);
 /* Ends the delay of a blocked instance. Sets `ret_done` if it was one. */
 int code_retry_blocked(struct machine *machine, uint64_t id, bool *ret_done, struct error *error);
 /* Sets the answer if the failed instance cannot be retried. */
-int code_prepare_retry(struct machine *machine, uint64_t id, struct answer *ret_answer, struct error *error);
+int code_prepare_retry(struct machine *machine, uint64_t id, bool force, struct answer *ret_answer,
+                       struct error *error);
+/* For a forced retry: takes the operations that have handled the failure out of the journal. */
+int code_supersede_handlers(struct machine *machine, uint64_t id);
 int code_resume(struct machine *machine, struct running *running, struct error *error);
 
 #endif

@@ -11,6 +11,7 @@
  *   code_activations.c  sending activations and applying their answers
  *   code_operations.c   runs, calls, sleeps and signal waits
  *   code_messages.c     the order of signals, timers and the cancellation
+ *   code_waits.c        signals of the wrong type, and those that a wait gives back
  *   code_children.c     operations on other instances
  *   code_sends.c        signals and requests to other instances
  *   code_scope.c        what the function of a scoped worker may reach
@@ -60,8 +61,7 @@ struct code_numbers {
 	uint64_t moved_seq;     /* of its last move to another build */
 	uint64_t held;          /* it has been paused since it began, so no worker has seen it */
 	uint64_t unreadable;    /* version 6: the first call whose last attempt could not decode a value */
-	uint64_t
-		has_dropped; /* Since version 11, this is 1 if a wait whose type has no JSON form has dropped a signal. */
+	uint64_t dropped;       /* Counts the signals that it has dropped. Version 11 wrote at most 1. */
 };
 
 struct code_state {
@@ -70,7 +70,7 @@ struct code_state {
 	char token[ANSWER_TOKEN_MAX + 1];
 	struct text *obstacle; /* "REASON: MESSAGE" of the last attempt that got nowhere, or NULL */
 	struct call *activation;
-	struct text *exception; /* of a failed instance: an object with `details` or `caused_by`, or NULL */
+	struct text *exception; /* of a failed instance: an object with the JSON members of `fail`, or NULL */
 
 	/* While an answer is applied: the current command, and the first that may be a run without its outcome. */
 	const struct code_command *applying, *unrecorded;
@@ -144,6 +144,13 @@ int operation_read(struct machine *machine, struct arena *arena, uint64_t instan
                    struct catalog_call *ret_row);
 enum code_op operation_of_kind(struct slice kind);
 
+int operation_record_cancelled(struct machine *machine, struct call *call);
+
+/* code_waits.c. Both do nothing unless the closed call is a wait that has taken a signal, which they queue again. */
+/* The journal loses the outcome, which the function must not have seen. */
+int wait_give_back(struct machine *machine, struct running *running, const struct catalog_call *row);
+int wait_unread(struct machine *machine, struct running *running, uint32_t ref);
+
 /* code_messages.c */
 /* Records the next messages, if the function is ready for them. It has answered all outcomes before `seen`. */
 int messages_deliver(struct machine *machine, struct code_state *state, uint64_t seen);
@@ -163,6 +170,8 @@ int operation_target(struct machine *machine, const struct call *call, const str
 int child_operation_begin(struct machine *machine, struct call *call, const struct code_command *command,
                           struct error *error);
 int child_abandon(struct machine *machine, const struct call *call, bool terminate);
+/* Closes the call if it is the open start of a detached child, which needs its parent no longer. */
+int child_leave_detached(struct machine *machine, struct call *call);
 /* For a retry: takes up the previous child of a `start` if that is possible, and then sets `ret_done`. */
 int child_resume(struct machine *machine, struct call *call, const struct code_command *command, bool *ret_done,
                  struct error *error);

@@ -293,7 +293,7 @@ static void write_given(struct json_writer *json, const struct catalog_journal_r
 static bool add_row(void *context, const struct catalog_journal_row *row)
 {
 	struct page *page = context;
-	bool cancelled = slice_is(row->state, "cancelled");
+	bool cancelled = slice_is(row->state, "cancelled"), is_superseded = row->step == CALL_SUPERSEDED;
 	if (page->count == PAGE_ENTRIES || page->json.out->size >= page->end) {
 		page->more = true;
 		return false;
@@ -302,6 +302,13 @@ static bool add_row(void *context, const struct catalog_journal_row *row)
 	page->next = row->seq;
 	if (slice_is(row->event, "restarted")) {
 		write_start(&page->json, page->id, &page->numbers, row->value);
+	} else if (slice_is(row->event, "call") &&
+	           is_superseded) { /* A replay skips a `changed` that it does not ask for. */
+		entry_begin(&page->json, row->seq, row->time_ms, "operation");
+		json_write_uint(&page->json, "ref", row->ref);
+		json_write_string(&page->json, "op", code_op_names[CODE_CHANGED]);
+		json_write_string(&page->json, "name", "clusterd:superseded");
+		json_end_object(&page->json);
 	} else if (slice_is(row->event, "call")) {
 		entry_begin(&page->json, row->seq, row->time_ms, "operation");
 		json_write_uint(&page->json, "ref", row->ref);
@@ -314,7 +321,7 @@ static bool add_row(void *context, const struct catalog_journal_row *row)
 			write_given(&page->json, row);
 		}
 		json_end_object(&page->json);
-	} else if (!cancelled) { /* A cancelled wait has given its signal back. */
+	} else if (!cancelled && !is_superseded) { /* A cancelled wait has given its signal back. */
 		write_outcome(&page->json, row->seq, recorded_time(row), row->ref, slice_is(row->event, "call_failed"),
 		              row->value, row->ref == 0 || slice_is(row->kind, "signal") ? row->detail : SLICE(""));
 	}

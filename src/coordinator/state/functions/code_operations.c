@@ -4,6 +4,7 @@
 #include "coordinator/state/functions/code_internal.h"
 
 #include "coordinator/state/instances/reuse.h"
+#include "coordinator/state/instances/unhandled.h"
 #include "coordinator/state/jobs/internal.h"
 #include "base/json.h"
 #include "base/json_writer.h"
@@ -281,17 +282,19 @@ int operation_open(struct machine *machine, struct running *running, const struc
                    struct call **ret_call)
 {
 	struct json_writer detail = {.out = &machine->detail};
-	running->code->is.has_dropped |= command->dropped;
-	int code = command->dropped ? signal_unhandled(machine, running->id, command->name,
-	                                               "the type of its wait has no JSON form")
-	                            : 0;
+	const char *why = machine->version >= FEATURE_SETTLED_ENDS ? "it did not fit the type of its wait"
+	                                                           : "the type of its wait has no JSON form";
+	int code = command->dropped ? signal_dropped(machine, running, command->name, why) : 0;
 	*ret_call = operation_create(machine, running, command->ref, command->op, command->name);
 	(*ret_call)->cleanup = command->cleanup;
+	(*ret_call)->takes_any_type = command->accepts.size == 0;
 	buffer_clear(detail.out);
 	json_begin_object(&detail, NULL);
 	json_write_slice(&detail, "process", command->name);
 	if (command->value_type.size != 0)
 		json_write_slice(&detail, "value_type", command->value_type);
+	if (command->accepts.size != 0)
+		json_write_raw(&detail, "accepts", command->accepts);
 	if (command->draws != 0)
 		json_write_int(&detail, "draws", command->draws);
 	json_end_object(&detail);
@@ -324,51 +327,10 @@ int operation_read(struct machine *machine, struct arena *arena, uint64_t instan
 	                                     &(struct row_copy){arena, ret_row});
 }
 
-static int record_cancelled(struct machine *machine, struct call *call)
+int operation_record_cancelled(struct machine *machine, struct call *call)
 {
 	call->step = call->owner->step + 1; /* This tells it from a call that was cancelled by the instance's end. */
 	return history(machine, call->owner->id, "call_cancelled", call->ref, SLICE("{}"));
-}
-
-/* The function has cancelled a wait before it heard that the wait had got a signal. */
-static int give_signal_back(struct machine *machine, struct running *running, const struct catalog_call *row)
-{
-	struct buffer own = BUFFER_EMPTY;
-	struct call *wait = operation_create(machine, running, row->ref, CODE_SIGNAL, row->process);
-	wait->args = text_create(row->args);
-	wait->called_ms = row->called_ms;
-	wait->attempt = row->attempt;
-	struct buffer name = BUFFER_EMPTY;
-	struct slice key = SLICE("null");
-	if (wait_has_several_names(wait)) {
-		struct json_iterator names;
-		struct slice first;
-		json_iterate(&names, row->args);
-		json_next(&names, &(struct slice){0}, &first);
-		json_unquote(&name, first);
-	} else {
-		buffer_append_slice(&name, wait->name);
-		key = signal_key(machine, row->args, &own);
-	}
-	int code = call_cancel(machine, wait);
-	if (code == 0)
-		code = catalog_signal_push(machine->catalog, running->id, buffer_slice(&name), key, row->attempt,
-		                           row->result);
-	buffer_finish(&own);
-	if (code == 0)
-		code = signal_given_back(machine, running, row->attempt);
-	if (code == 0)
-		code = record_cancelled(machine, wait);
-	bool taken = false;
-	for (struct call *other = running->calls; other != NULL && code == 0 && !taken; other = other->next) {
-		if (other->kind == INSTANCE_CALL_SIGNAL && other->state == CALL_RUNNING &&
-		    wait_has_name(other, buffer_slice(&name))) {
-			code = message_look_up(machine, other);
-			taken = other->state != CALL_RUNNING;
-		}
-	}
-	buffer_finish(&name);
-	return code;
 }
 
 static int cancel_closed(struct machine *machine, struct running *running, uint32_t ref)
@@ -376,9 +338,11 @@ static int cancel_closed(struct machine *machine, struct running *running, uint3
 	struct arena arena = {0};
 	struct catalog_call row;
 	int code = operation_read(machine, &arena, running->id, ref, &row);
-	if (code == 0 && row.ref != 0 && slice_is(row.kind, "signal") && slice_is(row.state, "done") &&
-	    (row.process.size != 0 || row.attempt != 0))
-		code = give_signal_back(machine, running, &row);
+	if (code == 0 && machine->version >= FEATURE_SETTLED_ENDS && slice_is(row.kind, "send") &&
+	    slice_is(row.state, "failed"))
+		code = signal_dropped(machine, running, row.process, arena_string(&arena, row.error));
+	else if (code == 0)
+		code = wait_give_back(machine, running, &row);
 	arena_finish(&arena);
 	return code;
 }
@@ -389,9 +353,12 @@ int operation_cancel(struct machine *machine, struct running *running, uint32_t 
 	if (ref < running->code->is.first_ref)
 		return 0;
 	if (call == NULL || call->state >= CALL_DONE)
-		return call == NULL || call->kind == INSTANCE_CALL_SIGNAL ? cancel_closed(machine, running, ref) : 0;
+		return call == NULL || call->kind == INSTANCE_CALL_SIGNAL ||
+		                       (call->kind == INSTANCE_CALL_SEND && machine->version >= FEATURE_SETTLED_ENDS)
+		               ? cancel_closed(machine, running, ref)
+		               : 0;
 	int code = call->kind == INSTANCE_CALL_CHILD ? child_abandon(machine, call, false) : 0;
 	if (code == 0)
 		code = call_cancel(machine, call);
-	return code != 0 ? code : record_cancelled(machine, call);
+	return code != 0 ? code : operation_record_cancelled(machine, call);
 }

@@ -3,6 +3,7 @@
  * takes out a signal at which the function is blocked. */
 #include "coordinator/state/functions/code_internal.h"
 
+#include "base/json.h"
 #include "catalog/tables/code.h"
 #include "coordinator/state/instances/chunks.h"
 
@@ -20,13 +21,44 @@ int code_retry_blocked(struct machine *machine, uint64_t id, bool *ret_done, str
 	return code_catalog_error(machine, code != 0 ? code : activation_offer(machine, activation), error);
 }
 
-int code_prepare_retry(struct machine *machine, uint64_t id, struct answer *ret_answer, struct error *error)
+/* Appends the JSON array of that name in the command that failed the instance. */
+static int read_refs(struct machine *machine, uint64_t id, const char *name, struct buffer *out)
+{
+	struct buffer exception = BUFFER_EMPTY;
+	struct slice refs = SLICE("[]");
+	int code = code_read_exception(machine, id, &exception);
+	if (exception.size != 0)
+		json_member(buffer_slice(&exception), slice_of(name), &refs);
+	buffer_append_slice(out, refs);
+	buffer_finish(&exception);
+	return code;
+}
+
+int code_supersede_handlers(struct machine *machine, uint64_t id)
+{
+	struct buffer refs = BUFFER_EMPTY;
+	int code = read_refs(machine, id, "handlers", &refs);
+	if (code == 0)
+		code = catalog_calls_supersede(machine->catalog, id, buffer_slice(&refs));
+	buffer_finish(&refs);
+	return code;
+}
+
+int code_prepare_retry(struct machine *machine, uint64_t id, bool force, struct answer *ret_answer, struct error *error)
 {
 	struct code_numbers numbers = {0};
 	int found = code_read_numbers(machine, id, &numbers);
 	if (found < 0)
 		return code_catalog_error(machine, found, error);
-	if (found == 0 || numbers.compensated)
+	if (found == 1 && numbers.compensated && machine->version >= FEATURE_FORCED_RETRIES) {
+		if (!force)
+			*ret_answer = answer_error(ERR_CONFLICT,
+			                           "workflow %" PRIu64
+			                           " cannot be retried: its function handled the failure with further "
+			                           "operations, which may have undone its work; fork it, or if they "
+			                           "have not, use `retry --force`, which repeats no finished step",
+			                           id);
+	} else if (found == 0 || numbers.compensated)
 		*ret_answer = answer_error(ERR_CONFLICT,
 		                           "workflow %" PRIu64
 		                           " cannot be retried: its function began further operations after "
@@ -161,7 +193,7 @@ int code_drop_signal(struct machine *machine, struct code_state *state, struct e
 
 int code_resume(struct machine *machine, struct running *running, struct error *error)
 {
-	struct buffer refs = BUFFER_EMPTY;
+	struct buffer refs = BUFFER_EMPTY, failures = BUFFER_EMPTY;
 	int code = code_load(machine, running, error);
 	if (code != 0)
 		return code;
@@ -174,9 +206,13 @@ int code_resume(struct machine *machine, struct running *running, struct error *
 	if (running->build != NULL) /* Its own build may fail again before it receives the queued signals. */
 		state->is.forced_seq = machine->history_seq;
 	code_dirty(machine, state);
-	code = catalog_calls_unsettled(machine->catalog, running->id, (uint32_t)state->is.first_ref, settled, &refs);
+	code = read_refs(machine, running->id, "failures", &failures);
 	if (code == 0)
-		code = catalog_failures_forget(machine->catalog, running->id, settled);
+		code = catalog_calls_unsettled(machine->catalog, running->id, (uint32_t)state->is.first_ref, settled,
+		                               buffer_slice(&failures), &refs);
+	if (code == 0)
+		code = catalog_failures_forget(machine->catalog, running->id, settled, buffer_slice(&failures));
+	buffer_finish(&failures);
 	if (code == 0)
 		code = chunks_expect_repeats(machine, running->id, state->is.answered);
 	if (code == 0 && !running->retry_recorded)

@@ -619,7 +619,7 @@ static int prepare_retry(struct machine *machine, const Log__Entry *command, str
 	if (code != 0)
 		return error_set(error, code, "the catalog failed: %s", catalog_error(machine->catalog));
 	if (retried->workflow != NULL && retried->workflow->duties != NULL)
-		return code_prepare_retry(machine, command->retry->instance, ret_answer, error);
+		return code_prepare_retry(machine, command->retry->instance, command->retry->force, ret_answer, error);
 	if (retried->workflow != NULL && retried->workflow->scoped)
 		return scopes_prepare_retry(machine, command, retried->step, ret_answer, error);
 	return 0;
@@ -634,6 +634,8 @@ int instance_retry(struct machine *machine, const Log__Entry *command, bool stay
 	int code = code_retry_blocked(machine, command->retry->instance, &was_blocked, error);
 	if (code == 0 && !was_blocked)
 		code = prepare_retry(machine, command, &retried, ret_answer, error);
+	if (code == 0 && !was_blocked && ret_answer->code == 0 && command->retry->force && retried.workflow->duties != NULL)
+		code = code_catalog_error(machine, code_supersede_handlers(machine, command->retry->instance), error);
 	if (code == 0 && !was_blocked && ret_answer->code == 0)
 		code = reopen(machine, command->retry->instance, &retried, error);
 	if (code == 0 && ret_answer->code == 0 && machine->version >= FEATURE_FIRST_BUILD &&

@@ -3,6 +3,7 @@
 
 #include "catalog/tables/held.h"
 #include "catalog/tables/step_results.h"
+#include "coordinator/state/instances/unhandled.h"
 #include "coordinator/state/jobs/internal.h"
 #include "base/utf8.h"
 #include "catalog/tables/forks.h"
@@ -348,6 +349,8 @@ static int create(struct fork *fork, struct slice args, struct buffer *warning, 
 	struct machine *machine = fork->machine;
 	struct running *running = NULL;
 	int code = insert(fork, args, &running);
+	if (code == 0 && has_given_up(&fork->origin))
+		code = unhandled_pass_on(machine, fork->origin.id, running, error);
 	if (code != 0)
 		return code_catalog_error(machine, code, error);
 	running->knows_reuse = running->has_no_keys = false; /* Both follow from its origin. */

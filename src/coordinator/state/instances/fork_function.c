@@ -65,7 +65,8 @@ static void note_event(void *context, const struct catalog_fork_event *event)
 	if (event->ref == 0 || event->ref == fork->from || !is_kept(plan, event))
 		return;
 	struct fork_call *call = fork_call(fork, event->ref);
-	call->reused |= !slice_is(event->kind, "call") || slice_is(call->row.kind, "changed");
+	call->reused |= !slice_is(event->kind, "call") || slice_is(call->row.kind, "changed") ||
+	                call->row.step == CALL_SUPERSEDED;
 	if (plan->count == plan->capacity) {
 		struct catalog_fork_event *larger = arena_alloc(&fork->arena, 2 * plan->capacity * sizeof *larger);
 		plan->events = memcpy(larger, plan->events, plan->count * sizeof *larger);
@@ -92,6 +93,12 @@ int fork_plan_function(struct fork *fork)
 		return code;
 	plan->knows_start = code == 1;
 	fork->compensated = numbers->compensated != 0;
+	/* A function that has completed after a failure has handled it, perhaps by undoing its earlier steps. */
+	if (fork->machine->version >= FEATURE_SETTLED_ENDS && slice_is(fork->origin.state, "completed")) {
+		if ((code = catalog_has_failed_work(fork->machine->catalog, fork->origin.id, fork->from)) < 0)
+			return code;
+		fork->compensated |= code == 1;
+	}
 	if (fork->from < numbers->first_ref) {
 		*fork->answer = answer_error(ERR_CONFLICT,
 		                             "workflow %" PRIu64

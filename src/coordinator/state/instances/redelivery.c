@@ -1,14 +1,40 @@
 /* Redelivers a signal or a request that came with a start, when its instance has ended without receiving it. The row of
- * the signal describes that start, and the start is simply applied again. The moved row has no such description, so a
- * signal is redelivered only once. */
-#include "base/json.h"
+ * the signal describes that start, and the start is simply applied again. A request, and a signal with
+ * `redeliver`, moves after any end, but only once: its moved row has no such description. Any other signal moves when its
+ * instance completes, as often as needed. It stops when it has itself started an instance in vain, so each round of
+ * redeliveries ends at least one signal's way. */
+#include "base/json_reader.h"
 #include "coordinator/state/functions/code_internal.h"
 #include "coordinator/state/instances/requests.h"
+#include "coordinator/state/instances/unhandled.h"
 
 #include <inttypes.h>
 
-void redelivery_describe(const Log__Entry *start, struct buffer *out)
+static bool has_mark(const struct catalog_request *row, const char *name)
 {
+	return row->start.data != NULL && json_get_bool(row->start, name);
+}
+
+bool redelivery_is_default(const struct machine *machine, const Log__Entry *signal, struct signal_source source)
+{
+	return machine->version >= FEATURE_SETTLED_ENDS && source.start != NULL && !signal->redeliver &&
+	       !signal->wants_reply && (source.moved == NULL || has_mark(source.moved, "default"));
+}
+
+int redelivery_decide(struct machine *machine, const struct catalog_request *row, bool completes)
+{
+	if (!has_mark(row, "default") || !completes || !has_mark(row, "began"))
+		return completes || !has_mark(row, "default");
+	/* A function may send itself signals, so that it has received one does not show that a further try helps. */
+	int goes_on = row->seq == row->id ? catalog_has_received(machine->catalog, row->instance) : 0;
+	return goes_on != 0 ? goes_on
+	                    : signal_unhandled(machine, row->instance, row->name,
+	                                       "the workflow that it started has completed without it");
+}
+
+void redelivery_describe(struct signal_source source, bool is_default, struct buffer *out)
+{
+	const Log__Entry *start = source.start;
 	struct json_writer json = {.out = out};
 	json_begin_object(&json, NULL);
 	json_write_slice(&json, "workflow", to_slice(start->start->process));
@@ -32,6 +58,10 @@ void redelivery_describe(const Log__Entry *start, struct buffer *out)
 		json_write_raw(&json, "reuse", to_slice(start->start->reuse));
 	if (start->started_by.len != 0)
 		json_write_slice(&json, "started_by", to_slice(start->started_by));
+	if (is_default)
+		json_write_bool(&json, "default", true);
+	if (is_default && source.began)
+		json_write_bool(&json, "began", true);
 	json_write_raw(&json, "args", to_slice(start->start->args));
 	json_end_object(&json);
 }

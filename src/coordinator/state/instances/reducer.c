@@ -655,13 +655,16 @@ int apply_signal(struct machine *machine, const Log__Entry *command, struct sign
 		return 0;
 	}
 	struct slice key = signal_key(machine, to_slice(command->signal->key), &own);
-	code = signal_record(machine, running, command, source, key, ret_answer);
+	struct call *call = running->failing ? NULL
+	                                     : waiting_signal(machine, running, to_slice(command->signal->name), key);
+	if (call != NULL && runs_code(running) && !command->wants_reply) /* The function itself refuses a request. */
+		code = code_check_signal(machine, call, to_slice(command->signal->value), ret_answer);
+	if (code == 0 && ret_answer->code == 0)
+		code = signal_record(machine, running, command, source, key, ret_answer);
 	if (code != 0 || ret_answer->code != 0) {
 		buffer_finish(&own);
 		return catalog_failed(machine, code, error);
 	}
-	struct call *call = running->failing ? NULL
-	                                     : waiting_signal(machine, running, to_slice(command->signal->name), key);
 	if (call == NULL)
 		code = catalog_signal_push(machine->catalog, id, to_slice(command->signal->name), key,
 		                           machine->history_seq, to_slice(command->signal->value));

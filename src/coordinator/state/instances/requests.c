@@ -18,6 +18,7 @@
 #include "base/traceparent.h"
 #include "catalog/tables/replay.h"
 #include "coordinator/state/functions/code_internal.h"
+#include "coordinator/state/instances/unhandled.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -50,7 +51,7 @@ struct slice requests_begin(struct machine *machine, struct running *running, st
                             struct buffer *detail)
 {
 	struct json_writer json = {.out = detail, .comma = true};
-	running->knows_requests = running->knows_traceparent = true;
+	running->knows_requests = running->knows_traceparent = running->has_no_signals = true;
 	traceparent = traceparent_accept(traceparent);
 	if (traceparent.size != 0 && machine->version >= FEATURE_REQUESTS) {
 		running->traceparent = text_create(traceparent);
@@ -79,8 +80,9 @@ static int insert_row(struct machine *machine, struct running *running, const Lo
 {
 	struct buffer start = BUFFER_EMPTY;
 	struct slice traceparent = traceparent_accept(to_slice(command->traceparent));
-	if (command->redeliver && source.start != NULL)
-		redelivery_describe(source.start, &start);
+	bool is_default = redelivery_is_default(machine, command, source);
+	if (is_default || (command->redeliver && source.start != NULL))
+		redelivery_describe(source, is_default, &start);
 	const struct catalog_request row = {
 		.id = source.moved != NULL ? source.moved->id : machine->history_seq,
 		.instance = running->id,
@@ -122,14 +124,16 @@ int signal_record(struct machine *machine, struct running *running, const Log__E
 	bool needs_row = command->wants_reply || command->redeliver || source.moved != NULL;
 	struct error why = {0};
 	uint64_t id = 0;
-	if (machine->version < FEATURE_REQUESTS || (!needs_row && command->traceparent.len == 0))
+	running->has_no_signals = false;
+	if (machine->version < FEATURE_REQUESTS ||
+	    (!needs_row && command->traceparent.len == 0 && !redelivery_is_default(machine, command, source)))
 		return add_signal_event(machine, running, command, source.moved);
 	int code = check_room(machine, running, command, &why);
 	if (why.code != 0)
 		*ret_answer = answer_error(why.code, "%s", why.text);
 	if (code != 0 || why.code != 0 || (code = add_signal_event(machine, running, command, source.moved)) != 0)
 		return code;
-	/* Tracing must not make a signal fail, so one above the limit only loses its traceparent. */
+	/* Neither tracing nor the default redelivery may make a signal fail, so one above the limit only loses those. */
 	if (needs_row || running->open_requests < OPEN_REQUESTS_MAX)
 		code = insert_row(machine, running, command, source, key, &id);
 	if (command->wants_reply)
@@ -173,35 +177,6 @@ static struct slice event_detail(struct machine *machine, const struct catalog_r
 static int add_event(struct machine *machine, const char *kind, const struct catalog_request *row, struct slice message)
 {
 	return history(machine, row->instance, kind, 0, event_detail(machine, row, message));
-}
-
-/* This is deferred, because the catalog does not yet have the final state while an instance is ending. */
-static int note_problem(struct machine *machine, uint64_t instance, struct error *error)
-{
-	return code_catalog_error(machine, catalog_unhandled_put(machine->catalog, instance), error);
-}
-
-int signal_unhandled(struct machine *machine, uint64_t instance, struct slice name, const char *why)
-{
-	struct error text;
-	if (machine->version < FEATURE_UNHANDLED_SIGNALS)
-		return 0;
-	error_set(&text, ERR_CONFLICT, "the signal was not received, because %s", why);
-	const struct catalog_request row = {.instance = instance, .name = name};
-	code_defer(machine, note_problem, instance);
-	return add_event(machine, "signal_unhandled", &row, slice_of(text.text));
-}
-
-/* The instance has ended, and no event may follow its last one. So this corrects the event `redelivered`. */
-int signal_not_redelivered(struct machine *machine, const struct catalog_request *row, struct slice reason)
-{
-	struct error text;
-	if (machine->version < FEATURE_UNHANDLED_SIGNALS)
-		return 0;
-	error_set(&text, ERR_CONFLICT, "the signal was not received, and could not be redelivered: %.*s",
-	          SLICE_ARGS(reason));
-	code_defer(machine, note_problem, row->instance);
-	return catalog_redelivery_failed(machine->catalog, row, event_detail(machine, row, slice_of(text.text)));
 }
 
 static void note_closed(struct running *running)
@@ -344,6 +319,9 @@ static int abandon(struct machine *machine, struct running *running, struct cata
 	struct buffer unused = BUFFER_EMPTY;
 	struct error why;
 	if (!row->received && row->start.data != NULL) {
+		int redelivers = redelivery_decide(machine, row, strcmp(how, "completed") == 0);
+		if (redelivers != 1)
+			return redelivers;
 		note_closed(running);
 		code_defer(machine, redelivery_settle, row->id);
 		return add_event(machine, "redelivered", row, SLICE(""));
@@ -395,7 +373,7 @@ int requests_end(struct machine *machine, struct running *running, const char *s
 	                  : strcmp(state, "stuck") == 0   ? "got stuck"
 	                                                  : state;
 	int code = abandon_all(machine, running, true, how);
-	if (running->code != NULL && running->code->is.has_dropped)
-		code_defer(machine, note_problem, running->id);
-	return code != 0 ? code : abandon_all(machine, running, false, how);
+	if (code == 0)
+		code = abandon_all(machine, running, false, how);
+	return code != 0 ? code : unhandled_end(machine, running, strcmp(state, "completed") == 0);
 }

@@ -17,6 +17,7 @@
 /* Where a signal comes from, if the state machine sends it itself. */
 struct signal_source {
 	const Log__Entry *start;             /* This start carries the signal. */
+	bool began;                          /* That start has created the instance. */
 	const struct catalog_request *moved; /* This is the row of a signal that is being redelivered. */
 	uint64_t asker;                      /* This instance waits for the reply in its call `asker_ref`. */
 	uint32_t asker_ref;
@@ -48,12 +49,14 @@ int requests_end(struct machine *machine, struct running *running, const char *s
 int request_settle_error(struct machine *machine, struct catalog_request *row, enum request_state state,
                          struct code_error error);
 
-/* These two record an event for a signal that no wait has handled, and note a problem if the instance completes. */
-int signal_not_redelivered(struct machine *machine, const struct catalog_request *row, struct slice reason);
-int signal_unhandled(struct machine *machine, uint64_t instance, struct slice name, const char *why);
-
 /* redelivery.c */
-void redelivery_describe(const Log__Entry *start, struct buffer *out); /* appends the `start` of a row */
+/* Whether a signal that has asked for no redelivery gets one if its instance completes. */
+bool redelivery_is_default(const struct machine *machine, const Log__Entry *signal, struct signal_source source);
+/* Appends the `start` of a row. */
+void redelivery_describe(struct signal_source source, bool is_default, struct buffer *out);
+/* For a row with a `start` whose instance is ending without its signal. Returns 1 if the signal is to be redelivered. Else
+ * it returns 0 or an error, and has reported the signal if the instance completes. */
+int redelivery_decide(struct machine *machine, const struct catalog_request *row, bool completes);
 /* Sends the signal of a row, whose instance has finished without receiving it, to the next instance with its key. */
 int redelivery_settle(struct machine *machine, uint64_t id, struct error *error);
 

@@ -360,6 +360,7 @@ static int start_new(struct machine *machine, const Log__Entry *command, uint64_
 	if (command->start->warning.len != 0)
 		ret_answer->text = text_create(to_slice(command->start->warning));
 	/* Before the first step, so that the signal is there for the first wait. */
+	signal->source.began = true;
 	if (command->start->signal.len != 0 &&
 	    (code = send_signal(machine, command, signal, running->id, ret_answer, error)) != 0)
 		return code;

@@ -393,6 +393,7 @@ void request_retry(const struct request *request)
 	command.retry->instance = body->instance;
 	command.retry->more = machine_has_more_for(request->node->machine, body->instance);
 	command.retry->renew = !body->same_versions;
+	command.retry->force = body->force;
 	request_propose(request, &command);
 }
 

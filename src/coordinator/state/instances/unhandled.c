@@ -1,0 +1,121 @@
+/* See unhandled.h. */
+#include "coordinator/state/instances/unhandled.h"
+
+#include "coordinator/state/functions/code_internal.h"
+#include "coordinator/state/instances/requests.h"
+#include "coordinator/state/instances/signals.h"
+
+#define VALUE_SHOWN_MAX 4096 /* The table `signal` has a larger value. */
+
+/* Counts one signal. This is deferred, because the catalog lacks the final state while an instance is ending. */
+static int note_problem(struct machine *machine, uint64_t instance, struct error *error)
+{
+	msec since = machine_time_before(machine, machine->now, machine->settings.problem_quiet);
+	return code_catalog_error(
+		machine,
+		catalog_unhandled_put(machine->catalog, instance, machine->version >= FEATURE_SETTLED_ENDS, since),
+		error);
+}
+
+/* An empty `value` is left out. */
+static struct slice describe(struct machine *machine, struct slice name, const char *message, struct slice value)
+{
+	struct json_writer json = {.out = &machine->detail};
+	buffer_clear(json.out);
+	json_begin_object(&json, NULL);
+	json_write_slice(&json, "name", name);
+	json_write_string(&json, "message", message);
+	if (value.size != 0 && value.size <= VALUE_SHOWN_MAX)
+		json_write_raw(&json, "value", value);
+	json_end_object(&json);
+	return buffer_slice(json.out);
+}
+
+static int add_event(struct machine *machine, uint64_t instance, struct slice name, const char *why, struct slice value)
+{
+	struct error text;
+	if (machine->version < FEATURE_UNHANDLED_SIGNALS)
+		return 0;
+	error_set(&text, ERR_CONFLICT, "the signal was not received, because %s", why);
+	return history(machine, instance, "signal_unhandled", 0, describe(machine, name, text.text, value));
+}
+
+int signal_unhandled(struct machine *machine, uint64_t instance, struct slice name, const char *why)
+{
+	if (machine->version >= FEATURE_UNHANDLED_SIGNALS)
+		code_defer(machine, note_problem, instance);
+	return add_event(machine, instance, name, why, SLICE(""));
+}
+
+int signal_dropped(struct machine *machine, struct running *running, struct slice name, const char *why)
+{
+	uint64_t *dropped = &running->code->is.dropped;
+	*dropped = machine->version >= FEATURE_SETTLED_ENDS ? *dropped + 1 : 1;
+	return add_event(machine, running->id, name, why, SLICE(""));
+}
+
+int signal_not_redelivered(struct machine *machine, const struct catalog_request *row, struct slice reason)
+{
+	struct error text;
+	if (machine->version < FEATURE_UNHANDLED_SIGNALS)
+		return 0;
+	error_set(&text, ERR_CONFLICT, "the signal was not received, and could not be redelivered: %.*s",
+	          SLICE_ARGS(reason));
+	code_defer(machine, note_problem, row->instance);
+	return catalog_redelivery_failed(machine->catalog, row, describe(machine, row->name, text.text, SLICE("")));
+}
+
+struct visit {
+	struct machine *machine;
+	struct running *running;
+	struct error *error;
+};
+
+static int report_queued(void *context, const struct queued_signal *signal)
+{
+	const struct visit *visit = context;
+	if (signal->is_settled)
+		return 0;
+	code_defer(visit->machine, note_problem, visit->running->id);
+	return add_event(visit->machine, visit->running->id, signal->name, "the workflow completed first",
+	                 signal->value);
+}
+
+int unhandled_end(struct machine *machine, struct running *running, bool completes)
+{
+	for (uint64_t i = 0; completes && running->code != NULL && i < running->code->is.dropped; i++)
+		code_defer(machine, note_problem, running->id);
+	if (!completes || running->has_no_signals || machine->version < FEATURE_SETTLED_ENDS)
+		return 0;
+	return catalog_queued_signals(machine->catalog, running->id, report_queued,
+	                              &(struct visit){machine, running, NULL});
+}
+
+/* The fork may have another version, which need not take the signal. */
+static int send_to_fork(void *context, const struct queued_signal *signal)
+{
+	const struct visit *visit = context;
+	struct buffer key = BUFFER_EMPTY, value = BUFFER_EMPTY;
+	struct answer ignored = {0};
+	struct error why;
+	int code;
+	if (signal_accept(visit->machine, visit->running->workflow, signal->name, signal->key, signal->value, &key,
+	                  &value, &why) != 0) {
+		code = add_event(visit->machine, visit->running->id, signal->name, why.text, signal->value);
+	} else {
+		const Log__Entry command = ENTRY_SIGNAL(.instance = visit->running->id, .name = to_bytes(signal->name),
+		                                        .key = to_bytes(buffer_slice(&key)),
+		                                        .value = to_bytes(buffer_slice(&value)));
+		code = apply_signal(visit->machine, &command, FROM_CLIENT, &ignored, visit->error);
+	}
+	buffer_finish(&key);
+	buffer_finish(&value);
+	return code;
+}
+
+int unhandled_pass_on(struct machine *machine, uint64_t origin, struct running *fork, struct error *error)
+{
+	if (machine->version < FEATURE_SETTLED_ENDS)
+		return 0;
+	return catalog_queued_signals(machine->catalog, origin, send_to_fork, &(struct visit){machine, fork, error});
+}

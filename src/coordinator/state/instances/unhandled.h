@@ -1,0 +1,22 @@
+/* What becomes of the signals that an instance has accepted and no wait has handled. Private to the state machine.
+ *
+ * Each gets the event `signal_unhandled`, and counts for the problem of that name if its instance completes. A failed or
+ * cancelled instance keeps its queue instead, for a retry or a fork. The functions return the catalog's code. */
+#ifndef CLUSTERD_COORDINATOR_STATE_UNHANDLED_H
+#define CLUSTERD_COORDINATOR_STATE_UNHANDLED_H
+
+#include "catalog/tables/requests.h"
+#include "coordinator/state/machine.h"
+
+/* For an instance that is ending. `why` continues the sentence "the signal was not received, because". */
+int signal_unhandled(struct machine *machine, uint64_t instance, struct slice name, const char *why);
+/* For a function that goes on. */
+int signal_dropped(struct machine *machine, struct running *running, struct slice name, const char *why);
+/* The instance has ended, and no event may follow its last one. So this corrects the event `redelivered`. */
+int signal_not_redelivered(struct machine *machine, const struct catalog_request *row, struct slice reason);
+/* Reports what is left. Call it before the last event, when the rows of `request` have been settled. */
+int unhandled_end(struct machine *machine, struct running *running, bool completes);
+/* Sends a new fork the signals that are queued for its origin. */
+int unhandled_pass_on(struct machine *machine, uint64_t origin, struct running *fork, struct error *error);
+
+#endif
