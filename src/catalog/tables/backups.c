@@ -24,6 +24,13 @@ int catalog_backup_paths(struct catalog *catalog, struct buffer *out)
 	return append_rows(catalog, statement, result, out);
 }
 
+int catalog_backup_secrets(struct catalog *catalog, struct buffer *out)
+{
+	sqlite3_stmt *statement = NULL;
+	int result = statement_get(catalog, STATEMENT_BACKUP_SECRETS, &statement);
+	return append_rows(catalog, statement, result, out);
+}
+
 int catalog_has_volumes(struct catalog *catalog)
 {
 	return STATEMENT_HAS_ROW(catalog, STATEMENT_HAS_VOLUMES, sql_number(true));

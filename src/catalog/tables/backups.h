@@ -85,7 +85,14 @@
 	" FROM kv, json_each(iif(json_valid(kv.value), kv.value, '[]')) AS e" \
 	" WHERE kv.key = '" BACKUP_KEY_LIST "' AND e.type = 'object'"
 
+/* A JSON array of the ids of the cluster secrets that encrypt a value now, or did when the oldest backup began. */
+#define BACKUP_SECRETS_SQL \
+	"SELECT json_group_array(key_id) FROM (SELECT DISTINCT key_id FROM (SELECT key_id, 1 << 62 AS until FROM encrypted_value" \
+	"  UNION ALL SELECT substr(key, length('reencrypted_ms.') + 1), CAST(value AS INTEGER) FROM meta" \
+	"  WHERE key GLOB 'reencrypted_ms.*') WHERE until >= (SELECT min(time_ms) FROM (" BACKUP_LIST_SQL ")) ORDER BY 1)"
+
 #define BACKUP_STATEMENTS(X) \
+	X(STATEMENT_BACKUP_SECRETS, BACKUP_SECRETS_SQL) \
 	X(STATEMENT_HAS_VOLUMES, "SELECT 1 FROM volume WHERE created = ?1 LIMIT 1") \
 	X(STATEMENT_BACKUP_VOLUMES, BACKUP_VOLUMES_SQL) \
 	X(STATEMENT_BACKUP_PATHS, BACKUP_PATHS_SQL("host_path"))
@@ -96,6 +103,7 @@ struct catalog;
 int catalog_has_volumes(struct catalog *catalog); /* returns 1, 0 or an ERR_ code */
 /* Appends the result of BACKUP_VOLUMES_SQL for all volumes. */
 int catalog_backup_volumes(struct catalog *catalog, struct buffer *out);
-int catalog_backup_paths(struct catalog *catalog, struct buffer *out); /* The same for BACKUP_PATHS_SQL. */
+int catalog_backup_secrets(struct catalog *catalog, struct buffer *out); /* The same for BACKUP_SECRETS_SQL. */
+int catalog_backup_paths(struct catalog *catalog, struct buffer *out);   /* The same for BACKUP_PATHS_SQL. */
 
 #endif

@@ -6,7 +6,7 @@
 
 static bool is_item_of(const struct data_set *data, const struct member_facts *member)
 {
-	return data->kind >= DATA_VOLUME && data->count > 0 && data->copies[0].member == member;
+	return data_has_single_copy(data) && data->count > 0 && data->copies[0].member == member;
 }
 
 void inventory_write_items(const struct copy_inventory *inventory, const struct member_facts *member,
@@ -73,7 +73,7 @@ void inventory_end_checks(struct copy_inventory *inventory)
 		struct data_set *data = *link;
 		for (struct data_copy *copy = data->copies; copy < data->copies + data->count; copy++)
 			copy->state = copy->member->presence == MEMBER_DOWN ? COPY_DOWN : copy->state;
-		if (data->kind >= DATA_VOLUME && data->count == 0) {
+		if (data_has_single_copy(data) && data->count == 0) {
 			*link = data->next;
 		} else {
 			inventory->last = data;

@@ -178,6 +178,18 @@ struct data_set *inventory_add_path(struct copy_inventory *inventory, enum data_
 	return data;
 }
 
+void inventory_add_secret(struct copy_inventory *inventory, struct slice id)
+{
+	struct data_set *data = add_data(inventory, DATA_CLUSTER_SECRET, id, inventory->member_count);
+	for (size_t i = 0; i < inventory->member_count; i++) {
+		const struct member_facts *member = &inventory->members[i];
+		const struct slice ids = member->secret_ids;
+		if (member->presence != MEMBER_GONE && ids.size != 0 &&
+		    memmem(ids.data, ids.size, id.data, id.size) != NULL)
+			add_copy(data, member, COPY_WHOLE, true);
+	}
+}
+
 /* ---- Questions ---- */
 
 const struct data_set *inventory_find(const struct copy_inventory *inventory, enum data_kind kind)
@@ -186,6 +198,11 @@ const struct data_set *inventory_find(const struct copy_inventory *inventory, en
 	while (data != NULL && data->kind != kind)
 		data = data->next;
 	return data;
+}
+
+bool data_has_single_copy(const struct data_set *data)
+{
+	return data->kind >= DATA_VOLUME && data->kind <= DATA_REPOSITORY;
 }
 
 size_t data_whole_copies(const struct data_set *data)
@@ -200,7 +217,7 @@ size_t data_whole_copies(const struct data_set *data)
 size_t data_wanted_copies(const struct data_set *data)
 {
 	size_t count = 0;
-	if (data->kind >= DATA_VOLUME)
+	if (data_has_single_copy(data))
 		return 1;
 	for (size_t i = 0; i < data->count; i++) {
 		size_t first = 0;

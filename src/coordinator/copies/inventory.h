@@ -18,9 +18,10 @@ enum data_kind {
 	DATA_CATALOG,
 	DATA_STORED_FILES,
 	DATA_STORE,
-	DATA_VOLUME, /* This kind and the following ones have a single copy. */
+	DATA_VOLUME, /* This kind and the next two have a single copy. */
 	DATA_HOST_PATH,
 	DATA_REPOSITORY,
+	DATA_CLUSTER_SECRET, /* Only a secret that a retained backup needs is listed. */
 	DATA_KIND_COUNT
 };
 extern const char *const data_kind_names[DATA_KIND_COUNT];
@@ -77,6 +78,8 @@ struct member_facts {
 	struct file_count backlog; /* On this server, `status --wait` waits for these files. */
 	struct slice scarce_file;  /* The server lacks the file with this hash, and no majority has that file. */
 
+	struct slice secret_ids; /* The member has the cluster secrets with these ids, which spaces separate. */
+
 	enum replica_report store;
 	enum replica_record record;
 	bool has_unshared_writes; /* The replica was asked to send its writes to another one, and has failed. */
@@ -88,7 +91,7 @@ struct data_copy {
 	bool has_data; /* The member has some of the data, or had some when it last ran. */
 };
 
-/* A data set is the catalog, all stored files, the store, one volume, one host path, or the repository of backups. */
+/* A data set is the catalog, all stored files, the store, one volume, one host path, the repository of backups, or one cluster secret. */
 struct data_set {
 	enum data_kind kind;
 	const char *name;
@@ -120,10 +123,12 @@ struct data_set *inventory_add_volume(struct copy_inventory *inventory, struct s
 /* The same for a host path or the repository. It counts as whole until its node has been asked. */
 struct data_set *inventory_add_path(struct copy_inventory *inventory, enum data_kind kind, struct slice path,
                                     const char *node);
+void inventory_add_secret(struct copy_inventory *inventory, struct slice id);
 void inventory_finish(struct copy_inventory *inventory);
 
 /* Returns NULL if there is none. */
 const struct data_set *inventory_find(const struct copy_inventory *inventory, enum data_kind kind);
+bool data_has_single_copy(const struct data_set *data);
 size_t data_whole_copies(const struct data_set *data);
 size_t data_wanted_copies(const struct data_set *data);
 /* Returns whether the member may have some of this data, while no other running member has all of it. */

@@ -43,6 +43,7 @@ static void add_gossiped(const struct node *node, const struct gossip_member *me
 	facts->can_check = versions_of_member(member) >= FEATURE_HOST_PATHS;
 	facts->has_files = says(member, KEY_HAS_FILES);
 	facts->is_joining = says(member, KEY_JOINING);
+	gossip_value(member, KEY_SECRETS, &facts->secret_ids);
 	gossip_value(member, KEY_FAULT_FILE, &facts->scarce_file);
 	if (gossip_value(member, KEY_FILE_BACKLOG, &value) && json_check(value, NULL) == 0) {
 		facts->backlog = file_count_at(value, 0);

@@ -21,6 +21,7 @@ choose() { local all=("$@") && chosen=${all[RANDOM % $#]}; }
 other_server() { others_of "$1" | cut -c 1; }
 has_replica() { [ -e "$1/extensions/store/store.db" ]; }
 replicas() { for name in "${nodes[@]}"; do ! has_replica "$name" || echo "$name"; done; }
+has_any_replica() { [ -n "$(replicas)" ]; }
 load_store() { of "$1" extension list | grep -qw store || must of "$1" extension load store; }
 
 boot() { # start|restart NAME
@@ -69,7 +70,7 @@ check_cluster() {
 	[ "$(of a volume export ledger data | tar -xO ./rows | wc -l)" = "$written" ] || fail "the volume has lost rows"
 	[ "$(wc -l <photos/album)" = "$written" ] || fail "the host path is lost"
 	until_true "the service runs on the node of its host path" album_runs >/dev/null
-	[ -n "$(replicas)" ] || fail "the store is lost"
+	has_any_replica || fail "the store is lost"
 	for name in $(replicas); do until_true "the store on $name has every write" has_readings "$name" >/dev/null; done
 	[ -e repository/config ] || fail "the repository is lost"
 }
@@ -128,6 +129,7 @@ rotate() {
 	new=$(clusterctl cluster-secret add "$secret" 2>/dev/null) || fail "cannot add a secret"
 	until_true "the new secret is used" of "$1" cluster-secret use "$secret" "$new" >/dev/null 2>said
 	until_true "the old secret is removed" of "$1" cluster-secret remove "$secret" "$old" --save "secret-$old" >/dev/null 2>said
+	of a copies | grep -q "^cluster secret $old" || fail "copies does not list the secret that the last backup needs"
 }
 back_up() {
 	! may backup run || saved=$written
@@ -177,7 +179,7 @@ delete_replicas() {
 	had=$(replicas)
 	for name in $had; do rm "$name"/extensions/store/store.db*; done
 	"$@"
-	until_true "a replica has a file again" eval '[ -n "$(replicas)" ]' >/dev/null
+	until_true "a replica has a file again" has_any_replica >/dev/null
 }
 
 # ---- The run ----
@@ -193,6 +195,7 @@ choose a "b d" "a b c"
 for name in $chosen; do load_store "$name" && must of "$name" status --wait; done
 must of a setting set problem_after 0s
 must of a secret put password <password.txt
+# shellcheck disable=SC2016 # The task expands the variable.
 job_file ledger 'job ledger { parameters = {}  volumes = {data: "data"}  secrets = {PASSWORD: "password"}  retries = 0
 	exec = ["sh", "-c", "test \"$PASSWORD\" = \"correct horse\" && echo row >>data/rows"] }'
 must of a process register jobs/ledger.flow

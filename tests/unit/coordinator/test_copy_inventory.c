@@ -246,6 +246,18 @@ static void a_path_is_a_last_copy_unless_it_is_on_a_shared_disk(void **state)
 	                    "3/3 3/3 3/3 0/1 0/1 keep 2");
 }
 
+static void a_secret_is_on_the_members_that_announce_it(void **state)
+{
+	(void)state;
+	member(A)->secret_ids = SLICE("22bb 11aa");
+	member(B)->secret_ids = member(C)->secret_ids = SLICE("22bb");
+	count();
+	inventory_add_secret(&inventory, SLICE("00ff"));
+	inventory_add_secret(&inventory, SLICE("11aa"));
+	inventory_add_secret(&inventory, SLICE("22bb"));
+	assert_string_equal(checked(NULL, NULL, NULL), "3/3 3/3 3/3 0/0 1/1 3/3 keep 1");
+}
+
 static void a_replica_that_is_behind_can_be_copied_but_replaces_no_other(void **state)
 {
 	(void)state;
@@ -348,6 +360,7 @@ int main(void)
 		TEST(an_emptied_replica_is_lost_until_it_is_forgotten),
 		TEST(the_responses_of_the_members_replace_what_they_said_earlier),
 		TEST(a_path_is_a_last_copy_unless_it_is_on_a_shared_disk),
+		TEST(a_secret_is_on_the_members_that_announce_it),
 		TEST(a_damaged_replica_is_a_problem_if_none_can_repair_it),
 		TEST(an_empty_replica_is_the_first_only_if_no_other_may_have_data),
 		TEST(files_are_at_risk_when_one_server_has_them_and_another_lags),

@@ -32,13 +32,15 @@ struct slice copies_of_kind(struct slice inventory, const char *kind)
 
 static void append_name(struct context *context, struct slice data, struct buffer *out)
 {
-	struct slice kind = json_get(data, "kind");
-	buffer_format(out, "%s%s",
-	              json_is(kind, "volume")       ? "volume "
-	              : json_is(kind, "host_path")  ? "host path "
-	              : json_is(kind, "repository") ? "repository "
-	                                            : "",
-	              json_keep(&context->arena, json_get(data, "name")));
+	static const struct {
+		const char *kind, *prefix;
+	} kinds[] = {{"volume", "volume "},
+	             {"host_path", "host path "},
+	             {"repository", "repository "},
+	             {"cluster_secret", "cluster secret "}};
+	for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
+		buffer_append_string(out, json_is(json_get(data, "kind"), kinds[i].kind) ? kinds[i].prefix : "");
+	buffer_append_string(out, json_keep(&context->arena, json_get(data, "name")));
 }
 
 /* ---- What goes with a node ---- */

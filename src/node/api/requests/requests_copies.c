@@ -2,18 +2,31 @@
 #include "node/api/forward.h"
 #include "node/api/handlers.h"
 
-#include "base/json.h"
+#include "base/json_reader.h"
+#include "catalog/tables/backups.h"
 #include "node/cluster/cluster.h"
 #include "node/jobs/jobs.h"
 #include "node/replication/replication.h"
 
 #include <limits.h>
 
+static int add_secrets(struct node *node, struct copy_inventory *inventory)
+{
+	struct buffer ids = BUFFER_EMPTY;
+	int code = catalog_backup_secrets(node->catalog, &ids);
+	JSON_EACH (id, buffer_slice(&ids))
+		inventory_add_secret(inventory, slice_of(json_keep(&inventory->arena, id)));
+	buffer_finish(&ids);
+	return code;
+}
+
 int node_take_inventory(struct node *node, struct copy_inventory *inventory)
 {
 	copies_take_inventory(node, inventory);
 	int code = volume_stamps_add_to_inventory(node, inventory);
-	return code != 0 ? code : host_paths_add_to_inventory(node, inventory);
+	if (code == 0)
+		code = host_paths_add_to_inventory(node, inventory);
+	return code != 0 ? code : add_secrets(node, inventory);
 }
 
 /* The daemon asks the nodes. A host without disks, such as the simulator, leaves the response to the node. */
