@@ -211,7 +211,7 @@ static void describe_catalog(struct survey *survey)
 		describe(survey, format(survey, "the catalog (most instances: %.24s)", name),
 		         json_number(json_at(row, 2))   ? "use `clusterctl workflow purge`"
 		         : json_number(json_at(row, 1)) ? "use `clusterctl setting set retention_count 100`"
-		                                        : "add space");
+		                                        : "add space, or cancel work and lower retention_count");
 }
 
 static void run(struct job *job)
