@@ -2,6 +2,7 @@
 // scenario_worker.py has the same workflows.
 import { NonRetryableError, StepError, TimeoutError } from "clusterd";
 import { programs as applications } from "./scenario_applications.js";
+import "./scenario_careless.js";
 import "./scenario_generated.js";
 import "./scenario_promises.js";
 import "./scenario_values.js";

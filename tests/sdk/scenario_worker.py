@@ -6,6 +6,7 @@ import sys
 
 import clusterd
 import scenario_applications
+import scenario_careless  # noqa: F401
 import scenario_generated  # noqa: F401
 import scenario_values  # noqa: F401
 from scenario_programs import PROGRAMS

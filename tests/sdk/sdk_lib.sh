@@ -94,8 +94,8 @@ run_scenarios() {
 	ok "the scenarios give the same results while workers and the leader are killed"
 }
 
-# run_generated COMMAND: the same for test_generated.py.
+# run_generated COMMAND: the same for test_generated.py and test_accepted.py.
 run_generated() {
-	SCENARIO_WORKER=$1 run_pytest "$tests/test_generated.py"
+	SCENARIO_WORKER=$1 run_pytest "$tests/test_generated.py" "$tests/test_accepted.py"
 	ok "generated functions do what the model says, and generated values arrive equal or are refused"
 }
