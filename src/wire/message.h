@@ -14,7 +14,7 @@
 #define MESSAGE_SIZE_MAX (64u << 20)
 /* What decoding takes of the arena at most: for `size` bytes with `count` elements. The last is for short elements,
  * whose structs and pointers take more than four times their bytes. */
-#define MESSAGE_MEMORY(size, count) (4 * (size_t)(size) + 4096 + 1792 * (size_t)(count))
+#define MESSAGE_MEMORY(size, count) (4 * (size_t)(size) + 4096 + 1920 * (size_t)(count))
 
 /* Decodes into `arena`: nothing points into `bytes`. A field given twice that is not repeated, and two of one `oneof`,
  * are refused, and so are strings with NUL or without valid UTF-8. ERR_INVALID: malformed; ERR_LIMIT. The error names

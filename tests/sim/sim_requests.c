@@ -259,8 +259,8 @@ int __real_requests_end(struct machine *machine, struct running *running, const 
 int __wrap_requests_end(struct machine *machine, struct running *running, const char *state);
 int __real_request_reply(struct machine *machine, struct running *running, const struct code_command *command);
 int __wrap_request_reply(struct machine *machine, struct running *running, const struct code_command *command);
-void __real_redelivery_describe(const Log__Entry *start, struct buffer *out);
-void __wrap_redelivery_describe(const Log__Entry *start, struct buffer *out);
+void __real_redelivery_describe(struct signal_source source, bool is_default, struct buffer *out);
+void __wrap_redelivery_describe(struct signal_source source, bool is_default, struct buffer *out);
 
 int __wrap_requests_end(struct machine *machine, struct running *running, const char *state)
 {
@@ -278,9 +278,9 @@ int __wrap_request_reply(struct machine *machine, struct running *running, const
 	return code != 0 ? code : __real_request_reply(machine, running, command);
 }
 
-void __wrap_redelivery_describe(const Log__Entry *start, struct buffer *out)
+void __wrap_redelivery_describe(struct signal_source source, bool is_default, struct buffer *out)
 {
 	if (sim_planted != PLANT_NOT_REDELIVERED)
-		__real_redelivery_describe(start, out);
+		__real_redelivery_describe(source, is_default, out);
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */

@@ -62,7 +62,8 @@ static void describe_failure(const struct exec_call *call, const struct child_ex
 static int read_value(const struct exec_call *call, struct buffer *scratch, struct slice *ret_value, struct error *error)
 {
 	struct slice path = call->call.process->settings.result_path;
-	if (path.size == 0 && call->stdout_form != STDOUT_NONE && secret_values_check_result(call->call.secrets, piped_masked_value(call->child), error) != 0)
+	if (path.size == 0 && call->stdout_form != STDOUT_NONE &&
+	    secret_values_check_result(call->call.secrets, piped_masked_value(call->child), error) != 0)
 		return error->code;
 	if (path.size == 0)
 		return output_value(call->stdout_form, buffer_slice(&call->printed), scratch, ret_value, error);

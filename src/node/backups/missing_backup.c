@@ -7,6 +7,8 @@
 #include "coordinator/copies/inventory.h"
 #include "coordinator/problems/list.h"
 #include "node/backups/plan.h"
+#include "node/cluster/cluster.h"
+#include "node/jobs/jobs.h"
 #include "node/node_internal.h"
 
 #define SUBJECT SLICE("repository")
@@ -30,7 +32,8 @@ static int has_complete_backup(struct node *node)
 static int find_store_or_path(struct node *node, struct arena *arena, const char **ret_label)
 {
 	struct copy_inventory inventory = {0};
-	int code = node_take_inventory(node, &inventory);
+	copies_take_inventory(node, &inventory);
+	int code = host_paths_add_to_inventory(node, &inventory);
 	for (const struct data_set *data = inventory.first; data != NULL && *ret_label == NULL; data = data->next) {
 		if (data->kind == DATA_STORE)
 			*ret_label = "store";

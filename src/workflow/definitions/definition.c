@@ -107,8 +107,10 @@ int definition_accept_sent_args(uint64_t version, const struct definition *defin
 		return error_set(error, ERR_TYPE, "the arguments must be one JSON object keyed by parameter name");
 	if (definition->open) {
 		struct slice limit_by = (definition->step != NULL ? definition->step : definition)->settings.limit_by, value;
-		if (limit_by.size != 0 && version >= FEATURE_SETTLED_ENDS && !json_member(json, limit_by, &value) && !value_is_encoded(version, json))
-			return error_set(error, ERR_TYPE, "the argument has no member \"%.*s\", which `limit_by` names", SLICE_ARGS(limit_by));
+		if (limit_by.size != 0 && version >= FEATURE_SETTLED_ENDS && !json_member(json, limit_by, &value) &&
+		    !value_is_encoded(version, json))
+			return error_set(error, ERR_TYPE, "the argument has no member \"%.*s\", which `limit_by` names",
+			                 SLICE_ARGS(limit_by));
 		buffer_append_slice(out, json);
 		return 0;
 	}

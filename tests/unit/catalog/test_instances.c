@@ -425,6 +425,7 @@ static void free_pages_go_back_a_few_at_a_time(void **state)
 {
 	struct fixture *fixture = *state;
 	char *value = mem_zero(MEGABYTE);
+	int64_t empty = outside_number(fixture, "PRAGMA page_count");
 	begin(fixture);
 	for (uint64_t id = 1; id <= 16; id++) {
 		struct catalog_instance instance = sample_instance(id);
@@ -447,7 +448,7 @@ static void free_pages_go_back_a_few_at_a_time(void **state)
 		assert_in_range(before - pages, 0, 80); /* 64, and pages of the map that keeps track */
 	} while (pages < before);
 	assert_true(outside_number(fixture, "PRAGMA freelist_count") <= 2048);
-	assert_true(pages < 2200);
+	assert_true(pages < empty + 2048 + 16);
 	mem_free(value);
 }
 

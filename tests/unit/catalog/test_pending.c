@@ -71,7 +71,7 @@ static void insert_instance(struct run *run)
 	must(run->fixture, catalog_instance_insert(run->fixture->catalog, &row));
 	reference(run,
 	          "INSERT INTO pi_instance VALUES (%d, %Q, 'Order', 2, 'running', %Q, NULL, NULL, %d, NULL, %u, 0, %Q, "
-	          "%d, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL)",
+	          "%d, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL)",
 	          (int)row.id, key, row.args.data, (int)row.started_ms, row.step, row.limits.data, row.priority);
 	uint64_t found = 0;
 	if (key != NULL)

@@ -66,13 +66,13 @@ static void a_failed_child_brings_its_details_and_cause(void **state)
 	assert_non_null(strstr(function_journal(*state), "'message':'no','type':'Declined'," DETAILS));
 }
 
-static void a_child_key_with_other_arguments_warns(void **state)
+static void a_child_key_with_other_arguments_fails(void **state)
 {
 	function_starts(*state);
 	function_answers(*state, "{'op':'start','ref':1,'name':'Child','key':'k','args':{'cents':1}},"
 	                         "{'op':'start','ref':2,'name':'Child','key':'k','args':{'cents':1.0}},"
 	                         "{'op':'start','ref':3,'name':'Child','key':'k','args':{'cents':2}}");
-	assert_tells(*state, "SELECT ref FROM pi_history WHERE kind = 'child_warning'", "3");
+	assert_tells(*state, "SELECT ref FROM pi_call WHERE state = 'failed'", "3");
 }
 
 #define QUEUE_WARNINGS "SELECT instance FROM pi_history WHERE kind = 'queue_warning'"
@@ -152,7 +152,7 @@ int main(void)
 		MACHINE_TEST(a_failed_run_brings_its_details_and_cause),
 		MACHINE_TEST(a_failed_result_brings_its_details),
 		MACHINE_TEST(a_failed_child_brings_its_details_and_cause),
-		MACHINE_TEST(a_child_key_with_other_arguments_warns),
+		MACHINE_TEST(a_child_key_with_other_arguments_fails),
 		MACHINE_TEST(a_queue_that_goes_on_beside_a_child_warns),
 		MACHINE_TEST(a_queue_that_goes_on_beside_a_killed_step_warns),
 		MACHINE_TEST(a_detached_child_is_no_reason_for_that_warning),

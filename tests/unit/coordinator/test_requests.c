@@ -220,7 +220,7 @@ static void a_signal_that_is_left_over_twice_is_reported(void **state)
 	instance_answers(*state, 4, RETURN);
 	signals(*state, 5, "plain", "null", "0");
 	instance_answers(*state, 5, RETURN);
-	assert_unhandled(*state, "3|add,5|add", "Child|5");
+	assert_unhandled(*state, "3|add,5|add,5|plain", "Child|5");
 	assert_tells(*state, "SELECT max(id) FROM pi_instance", "5");
 }
 

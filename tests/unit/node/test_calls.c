@@ -773,12 +773,13 @@ static void nothing_is_stopped_by_a_node_that_cannot_read_its_catalog(void **sta
 {
 	struct world *world = *state;
 	struct call_id call = {77, 1, 9};
-	node_fixture_restart(&world->fixture, true); /* nothing of workflows has been read since */
+	node_fixture_restart(&world->fixture, true);
 	node_fixture_lead(&world->fixture);
 	node_peer_up(world->fixture.node, LEFT);
 	node_fixture_settle(&world->fixture);
 	uint64_t survey = expect_survey(world, LEFT);
 	world->fixture.may_fail = true;
+	sqlite3_db_release_memory(world->fixture.node->catalog->database);
 	faulty_vfs_fail(world->fixture.vfs, FAULTY_READ, 1, SQLITE_IOERR_READ, true);
 	hear_answer(world, LEFT, survey, true, (struct told){.name = "left", .slots = 3, .call = &call});
 	assert_true(world->fixture.failed);

@@ -60,7 +60,7 @@
 	{"--signal", NULL, "NAME", \
 	"signal the unfinished workflow with --key, starting it if there is none"}, \
 	{"--signal-value", NULL, "JSON", "value of that signal, or - for standard input"}, \
-	{"--redeliver", NULL, NULL, "also if the workflow fails or is cancelled without that signal, send it to a new one, but only once"}, \
+	{"--redeliver", NULL, NULL, "also if the workflow fails or is cancelled without that signal, send it to a new one, once"}, \
 	{"--signal-key", NULL, "KEY", "key of that signal"}, \
 	{"--debounce", NULL, "DURATION", "begin when no start with --key has come for DURATION, with the last arguments"}, \
 	{"--debounce-max", NULL, "DURATION", "but at most DURATION after the first (default: ten times --debounce)"}

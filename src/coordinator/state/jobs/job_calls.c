@@ -203,7 +203,8 @@ void job_call_finished(struct machine *machine, const struct job *job)
 	struct job_news *news = news_add(machine, job, good ? NEWS_RETURNED : NEWS_FAILED);
 	if (job->state == JOB_COMPLETED || (job_is_step(job) && job->state == JOB_FAILED && job->call.output != NULL)) {
 		news->value = text_hold(job->call.output);
-		news->final = job->call.fatal || (!good && machine->version >= FEATURE_SETTLED_ENDS && strncmp(job->call.output->data, SECRET_IN_RESULT, strlen(SECRET_IN_RESULT)) == 0);
+		news->final = job->call.fatal || (!good && machine->version >= FEATURE_SETTLED_ENDS &&
+		                                  strncmp(job->call.output->data, SECRET_IN_RESULT, strlen(SECRET_IN_RESULT)) == 0);
 		news->cause = job->call.cause;
 	} else if (job->state == JOB_FAILED) {
 		news->value = text_hold(job->error);
