@@ -60,8 +60,9 @@ class SubscriberStart(ClientsTest):
         self.assertNotIn("warning", first.stderr)
         self.node.ctl("topic", "publish", "parts", "--partition", "1/2", "--", "sh", "-c", "echo b; false")
         self.ctl("topic", "publish", "parts", "--partition", "1/2", "--", "echo", "c")
-        self.assertEqual((whole.finish(), whole.out.read_text()), (0, "a\nb\nc\n"))
-        self.assertEqual((one.finish(), one.out.read_text()), (0, "b\nc\n"))
+        # The publisher that failed has not ended its stream, so the output may be incomplete.
+        self.assertEqual((whole.finish(), whole.out.read_text()), (1, "a\nb\nc\n"))
+        self.assertEqual((one.finish(), one.out.read_text()), (1, "b\nc\n"))
 
     def test_the_first_changes_of_a_collection(self) -> None:
         reader = self.waiting("collection", "changes", "--want", "changes")

@@ -6,6 +6,7 @@ import json
 import threading
 import time
 import uuid
+from typing import Literal
 
 import clusterd
 import pytest
@@ -93,17 +94,17 @@ def test_a_function_that_never_yields_waits_with_a_reason(client, monkeypatch):
 
 def test_a_signal_for_a_type_without_a_json_form_is_reported(client):
     async def deaf(ctx):
-        await ctx.race(ctx.signal("opaque", threading.Event), ctx.signal("go", bool))
+        await ctx.race(ctx.signal("opaque", threading.Event), ctx.signal("go", Literal["now"]))
 
     with serving(worker_of(client, None, deaf)):
         instance = client.start(deaf)
         for name, value in ("opaque", {}), ("go", "yes"):
             client.signal(instance, name, value)
             until(lambda: f"ignored a signal: the signal {name}" in logs(client, instance))
-        client.signal(instance, "go", True)
+        client.signal(instance, "go", "now")
         client.wait(instance, 60)
     events = "SELECT detail ->> 'name' AS name FROM pi_history WHERE kind = 'signal_unhandled'"
-    assert client.sql(events) == [{"name": "opaque"}]
+    assert client.sql(events) == [{"name": "opaque"}, {"name": "go"}]
     problems = until(lambda: client.sql("SELECT subject, instance FROM problem WHERE kind = 'signal_unhandled'"))
     assert problems == [{"subject": "Deaf", "instance": instance}]
 

@@ -113,14 +113,14 @@ class Larger:
     note: str = "none"
 
 
-def test_a_signal_of_the_wrong_type_is_logged_and_ignored(client):
+def test_a_signal_of_the_wrong_type_is_refused(client):
     async def approval(ctx):
         return await ctx.signal("go", bool, timeout=3600)
 
     with serving(worker_of(client, "Typed", approval)):
         instance = park(client, approval)
-        client.signal(instance, "go", "yes")
-        until(lambda: 'ignored a signal: the signal go must be bool, but is "yes"' in logs(client, instance))
+        with pytest.raises(clusterd.APIError, match="found a string, expected Bool"):
+            client.signal(instance, "go", "yes")
     with serving(worker_of(client, "Typed", approval)):
         client.signal(instance, "go", True)
         assert client.wait(instance, 60) is True

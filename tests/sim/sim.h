@@ -218,6 +218,7 @@ struct sim {
 	bool crawling; /* all disks are slow, and nothing else goes wrong, until a leader is elected */
 	bool calm;             /* nothing fails any more */
 	bool expired;          /* history may be gone */
+	bool is_purged; /* No failed workflow is left. */
 	bool has_scoped_flows; /* their registration was acknowledged */
 	bool has_functions;    /* and so was the declaration of sim_code.h */
 	bool restless;         /* most jobs are services that change again and again */
@@ -455,6 +456,7 @@ void clients_down(struct server *server);
 bool clients_done(const struct sim *sim);
 /* sim_settings.c */
 void clients_settle(struct sim *sim, const char *setting, const char *value); /* a last setting, in calm */
+void clients_purge(struct sim *sim);
 /* sim_answers.c */
 void clients_response(struct server *server, uint64_t connection, uint32_t stream, const Clusterd__Wire__Response *response,
                       struct slice payload);

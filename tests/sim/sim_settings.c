@@ -55,11 +55,23 @@ void clients_settle(struct sim *sim, const char *setting, const char *value)
 	}
 }
 
+/* A request without a setting purges. */
+void clients_purge(struct sim *sim)
+{
+	clients_settle(sim, NULL, NULL);
+}
+
 static void fill(struct sim *sim, const struct client_request *request, Clusterd__Wire__Request *message)
 {
 	static Clusterd__Wire__SetSetting body = CLUSTERD__WIRE__SET_SETTING__INIT;
 	static char number[24];
+	static Clusterd__Wire__Purge purge = CLUSTERD__WIRE__PURGE__INIT;
 	(void)sim;
+	if (request->setting == NULL) {
+		message->body_case = CLUSTERD__WIRE__REQUEST__BODY_PURGE;
+		message->purge = &purge;
+		return;
+	}
 	snprintf(number, sizeof number, "%u", request->number);
 	body.name = (char *)(uintptr_t)request->setting;
 	body.value = request->text != NULL ? (char *)(uintptr_t)request->text : number;
@@ -72,7 +84,10 @@ static void answer(struct sim *sim, const struct client_request *request, const 
 {
 	(void)payload;
 	if (response->error != NULL)
-		sim_fail(sim, "the setting %s is refused: %s", request->setting, response->error->text);
+		sim_fail(sim, "%s is refused: %s", request->setting != NULL ? request->setting : "a purge",
+		         response->error->text);
+	if (request->setting == NULL)
+		sim->is_purged = response->started == NULL;
 }
 
 const struct sim_load load_of_settings = {

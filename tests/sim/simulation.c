@@ -323,6 +323,10 @@ static void finish_run(struct sim *sim)
 	compare_all(sim, "when there is less history");
 	clients_settle(sim, "retention", "1s");
 	run_steps(sim, empty, CALM_LIMIT_MS, "the expiry of history");
+	while (!sim->is_purged) {
+		clients_purge(sim);
+		run_steps(sim, empty, CALM_LIMIT_MS, "the purge of failed workflows");
+	}
 	audit_empty(first_of(sim));
 	/* They stop as they should, and what they left is what the log says. */
 	uint32_t lives[SIM_SERVERS_MAX];

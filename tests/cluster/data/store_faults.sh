@@ -32,7 +32,9 @@ refused 1 "$work/own/missing.so does not exist" of a extension load missing
 must of a store put s first v
 for name in b c; do reload "$name" sync_interval=1d; done
 for name in a b c; do until_true "$name counts only the nodes with the store" counts "$name" a b c; done
-for name in a b c; do must of "$name" status --wait; done # A read at `quorum` counts a new replica only after its first copy.
+# A read at `quorum` counts a new replica only after it has copied the others, which takes rounds.
+is_settled() { of "$1" rpc call store sync "" >/dev/null && [ -e "$work/$1/extensions/store/store.db.settled" ]; }
+for name in a b c; do until_true "$name has copied the others" is_settled "$name" >/dev/null; done
 must of a store put s k v --level all
 
 # Binary values

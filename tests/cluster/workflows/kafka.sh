@@ -215,6 +215,7 @@ seen, newest = {}, {}
 for line in open(sys.argv[2], encoding="utf-8"):
     key, text = line.split(" ", 1)
     event = json.loads(text)
+    assert event.pop("cluster"), "an event does not name its cluster"
     assert key == str(event["instance"]), "an event is not keyed by its instance"
     if event["seq"] in seen:
         assert event["seq"] > int(sys.argv[3]), "the takeover did not resume at the stored position"
