@@ -51,7 +51,9 @@ for i in 1 2 3; do
 		"$("$examples/workflow" "$nodes" "$here/../../../examples/c/double.flow" Fourfold "{\"n\": $i}" "w$i" 2>>"$work/run.log")" $((4 * i))
 done
 same "a workflow with a key that is known" \
-	"$("$examples/workflow" "$nodes" "$here/../../../examples/c/double.flow" Fourfold '{"n": 1}' w3 2>>"$work/run.log")" 12
+	"$("$examples/workflow" "$nodes" "$here/../../../examples/c/double.flow" Fourfold '{"n": 3}' w3 2>>"$work/run.log")" 12
+"$examples/workflow" "$nodes" "$here/../../../examples/c/double.flow" Fourfold '{"n": 1}' w3 2>>"$work/run.log" &&
+	fail "a used key is accepted with other arguments"
 lead_again
 kill_the_leader
 wait "$watch" || fail "the watch ends with $?: $(cat "$work/watch.log")"

@@ -135,7 +135,7 @@ if [ "$(id -u)" = 0 ] && mount -t tmpfs -o size=90m none "$data" 2>/dev/null; th
 	head -c 1000000 /dev/zero >"$work/large"
 	for i in $(seq 12); do ctl kv put "large/$i" <"$work/large" >/dev/null || fail "a key is refused"; done
 	stop_node
-	start_node # the catalog's file has all of it now
+	start_node --protect-disk false # the catalog's file has all of it now
 	head -c "$(($(df --output=avail "$data" | tail -n 1) - 62 * 1024))K" /dev/zero >"$data/filler"
 	until_true "filled by keys" says_full
 	ctl setting set change_bytes_kept 1048576 || fail "a setting is refused on a full disk"
@@ -154,7 +154,7 @@ if [ "$(id -u)" = 0 ] && mount -t tmpfs -o size=90m none "$data" 2>/dev/null; th
 	is_full() { [ "$(df --output=avail "$data" | tail -n 1)" -lt 4 ]; }
 	until_true "a task fills the disk" is_full
 	kill_node
-	start_node
+	start_node --protect-disk false
 	ctl job wait "$filler" 2>"$work/said" && fail "who has filled the disk is said to be well"
 	has "who has filled the disk was ended" "$(cat "$work/said")" "disk usage too high: the node ran out of disk space"
 	until_true "it goes on when a task was ended" runs

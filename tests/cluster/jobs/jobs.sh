@@ -62,7 +62,8 @@ of one job run "$work/jobs/resize.flow" 2>"$work/said" && fail "a job is run wit
 has "what needs arguments is not run" "$(cat "$work/said")" "clusterctl job dispatch resize"
 of one job plan "$work/jobs/resize.flow" >"$work/plan" 2>"$work/said"
 same "and not planned as if it were" "$(cat "$work/plan" "$work/said")" "$(of one job run "$work/jobs/resize.flow" 2>&1)"
-same "the same key runs a job once" "$(of one job dispatch resize 1 x --key k)" "$(of one job dispatch resize 2 y --key k)"
+same "the same key runs a job once" "$(of one job dispatch resize 1 x --key k)" "$(of one job dispatch resize 1 x --key k)"
+of one job dispatch resize 2 y --key k 2>"$work/said" && fail "a used key is accepted with other arguments"
 
 # --- a service outlives its daemon
 
