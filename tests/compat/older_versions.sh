@@ -21,7 +21,7 @@ cat >requests <<'END'
 2 lock name -- true
 2 workflow retry 2
 2 workflow signal 3 first "one"
-2 workflow start Completed 2 --key first
+2 workflow start Completed 1 --key first
 2 job scale service 2
 3 workflow signal 3 first "two" --idempotency-key once
 3 workflow start Completed 1 --priority 1

@@ -91,7 +91,8 @@ class Handover(ClientsTest):
         self.assertEqual(publisher.finish(), 143)
         self.assertIn("middle of a line", publisher.err.read_text())
         self.ctl("topic", "publish", "feed", "--subscribers", "1", "--", "echo", "100001")
-        self.assertEqual((reader.finish(), reader.out.read_text().split()), (0, [str(n) for n in range(100002)]))
+        # The subscriber cannot tell that it has all lines, because the first publisher has not ended its stream.
+        self.assertEqual((reader.finish(), reader.out.read_text().split()), (1, [str(n) for n in range(100002)]))
 
     def test_the_grace_ends(self):
         stays = self.script("trap '' TERM; touch stays; await never")

@@ -102,7 +102,9 @@ class OneAnswer(NodeTest):
         for name, value, part in (("lost_after", "90500", "1m30.5s"), ("audit_count", "5m", "means 300000")):
             warning = self.node.ok("PUT", f"/v1/settings/{name}", {"value": value})["warning"]
             self.assertIn(part, warning)
-            self.assertEqual(self.node.ctl("setting", "set", name, value).stderr, f"clusterctl: warning: {warning}\n")
+            refusal = self.node.ctl("setting", "set", name, value)
+            self.assertEqual(refusal.stderr, f"clusterctl: the setting is unchanged: {warning}\n")
+            self.assertNotEqual(refusal.returncode, 0)
         for name, value in (("lost_after", "0"), ("lost_after", "20s"), ("audit_count", "3600")):
             self.assertEqual(self.node.ok("PUT", f"/v1/settings/{name}", {"value": value}), {})
             self.assertEqual(self.node.ctl("setting", "set", name, value).stderr, "")

@@ -199,7 +199,7 @@ class SmallDisks(FileTest):
     def test_failed_instances_are_a_problem_and_a_purge_works_on_a_full_disk(self):
         self.use(self.small("only"))
         self.node.post("/v1/definitions", 'workflow Pay(note: Text) -> Text { fail("declined") }')
-        start = "/v1/workflows/Pay/instances"
+        start = "/v1/workflows/Pay/start"
 
         def problem(kind):
             return self.run_ok("sql", f"SELECT cause FROM problem WHERE kind = '{kind}'")

@@ -81,14 +81,14 @@ test("a clean-up that the end of the function leaves behind is reported", async 
   assert.match(await logOf(waiting), /^warning: the step release does not run/);
 });
 
-test("a signal that the loser of a race had already taken is reported", async () => {
+test("a signal that the loser of a race had already taken goes to the next wait", async () => {
   const instance = startFunction(async (ctx) => {
     const waits = [ctx.signal("checkout"), ctx.signal("add")];
     await ctx.sleep(10);
     await ctx.race(waits);
+    return ctx.signal("add");
   });
-  instance.signal("add");
+  instance.signal("add", 1);
   instance.signal("checkout");
-  await instance.result();
-  assert.match(instance.log, /^warning: the wait for the signal add lost a race[^\n]*\n$/);
+  assert.deepEqual([await instance.result(), instance.log], [1, ""]);
 });

@@ -50,14 +50,15 @@ def test_a_restart_returns_a_signal_that_was_not_received():
         return wait.done() if again or not wait.done() else await ctx.restart(True)
 
     assert with_signals(workflow, *"aa") == ("a1", "")
-    assert with_signals(flag, "a") == (False, "")
+    assert with_signals(flag, "a") == (True, "")  # It has not read the value.
 
 
-def test_a_signal_that_cannot_return_is_reported():
+def test_an_unread_signal_returns_or_is_reported():
     async def deadline(ctx):
         with contextlib.suppress(asyncio.TimeoutError):
             await asyncio.wait_for(asyncio.gather(ctx.signal("a"), ctx.signal("never")), 10)
         await ctx.sleep(1)
+        return await ctx.signal("a")
 
     async def task(ctx):
         waits = [asyncio.create_task(ctx.signal(name)) for name in "ab"]
@@ -69,7 +70,7 @@ def test_a_signal_that_cannot_return_is_reported():
         await ctx.sleep(10)
         return wait.cancel() or wait.result()
 
-    assert "warning: the signal a " in with_signals(deadline, "a")[1]
+    assert with_signals(deadline, "a") == ("a1", "")
     result, log = with_signals(task, *"ba")
     assert result == "b1" and "warning: the signal a " in log
     assert with_signals(read, "a") == ("a1", "")

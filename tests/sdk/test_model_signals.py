@@ -80,7 +80,9 @@ def test_a_new_journal_replays(counts, names):
     assert [each["name"] for each in commands] == names
     for each in commands:
         journal.operation(each["op"], each["name"])
-    assert journal.result(len(names), 0).replay(sends)[-1]["op"] == "return"
+    for ref in [ref for ref, name in enumerate(names, 1) if ":" not in name]:
+        journal.result(ref, 0)
+    assert journal.replay(sends)[-1]["op"] == "return"
 
 
 @pytest.mark.parametrize("counts", [[1], [1, 1], [2, 1]])

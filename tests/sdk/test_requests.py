@@ -68,14 +68,14 @@ def test_requests_that_the_function_never_received_are_released_at_its_end():
     assert brief(commands) == [["cancel", 2], ["cancel", 1], ["return", None]]
 
 
-def test_a_request_whose_wait_is_abandoned_is_refused():
+def test_a_request_whose_wait_is_abandoned_returns_to_its_queue():
     async def fickle(ctx):
         wait = ctx.request("ask")
         await asyncio.wait([wait])
         wait.cancel()
         await ctx.sleep(1)
 
-    assert brief(asked(4).replay(fickle)) == [["sleep", 2], ["reply", 77]]
+    assert brief(asked(4).replay(fickle)) == [["sleep", 2], ["unread", 1]]
 
 
 def test_a_request_for_an_instance_that_is_ending_goes_to_the_next_one():

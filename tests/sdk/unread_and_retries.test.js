@@ -70,6 +70,7 @@ test("a dropped signal is reported, and a retry is refused only after a handler"
     }
     await step("thank");
   });
+  await worker.register();
   await serving(worker, async () => {
     const [parallel, alert] = await Promise.all(
       ["parallel", "alert"].map((kind) => client.run("Order", { kind }).catch((error) => error.instance)),

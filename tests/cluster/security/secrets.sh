@@ -158,7 +158,7 @@ same "other steps get nothing" "$(of a workflow start Others --wait)" '"[]"'
 for step in Filed:db Printed:key Sized:key Jobbed:key Pool:db; do
 	id=$(of a workflow start "In${step%:*}")
 	has "a result with a secret fails: $step" "$(of a workflow wait "$id" 2>&1)" "contains the secret ${step#*:},"
-	is a 1 "SELECT attempts FROM pi_call WHERE instance = $id" || fail "$step was retried"
+	same "and is not retried" "$(of a sql "SELECT attempts FROM pi_call WHERE instance = $id" -o jsonl)" '{"attempts":1}'
 done
 id=$(of a workflow start Tails)
 has "a value at the edge of the stderr tail" "$(of a workflow wait "$id" 2>&1)" "exit code 3: ***000"

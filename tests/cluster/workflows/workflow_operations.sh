@@ -145,8 +145,8 @@ refused "a malformed duration" 'such as 90s' workflow start Length soon
 key='=1+1,"<script>'
 ctl workflow start Echo '{"a":1,"b":2}' --key "$key" >/dev/null
 same "a key with equal arguments" "$(ctl workflow start Echo '{"b": 2, "a": 1}' --key "$key" --wait 2>&1)" '{"a":1,"b":2}'
-same "a key with other arguments" "$(ctl workflow start Echo 3 --key "$key" --wait 2>err)" '{"a":1,"b":2}'
-has "warns" "$(cat err)" 'with different arguments'
+same "a key with other arguments" "$(ctl workflow start Echo 3 --key "$key" --wait 2>err || echo $?)" 1
+has "is refused" "$(cat err)" 'with different arguments'
 job=$(ctl job dispatch greet Ann --key greeting)
 same "a job's key with equal arguments" "$(ctl job dispatch greet Ann --key greeting 2>&1)" "$job"
 on_terminal() { script -qc "$(printf '%q ' "$CLUSTERCTL" --data-dir "$data" "$@")" /dev/null </dev/null; }
