@@ -168,7 +168,8 @@ class BackupFiles(FileTest):
         self.assertEqual(self.node.ctl("backup", "restore", "--files", "--volumes").returncode, 2)
 
         self.assertRegex(self.run_failing("backup", "restore", "--files"),
-                         "restored 1 stored file .*\nrestored 3 stored files .*\n1 stored file could not")
+                         "restored 1 stored file .*\nrestored [23] stored files .*\n1 stored file could not")
+        self.assertTrue(all(file.exists() for file in early))  # The node may have made the empty one by itself.
         self.assertEqual([row["sha256"] for row in self.rows("file", "list", "--missing")], [never.name])
         self.run_ok("file", "forget", never.name)
         repository = ("--repository", self.repository, "--password-file", self.root / "password")

@@ -6,7 +6,6 @@ import json
 import threading
 import time
 import uuid
-from typing import Literal
 
 import clusterd
 import pytest
@@ -94,14 +93,14 @@ def test_a_function_that_never_yields_waits_with_a_reason(client, monkeypatch):
 
 def test_a_signal_for_a_type_without_a_json_form_is_reported(client):
     async def deaf(ctx):
-        await ctx.race(ctx.signal("opaque", threading.Event), ctx.signal("go", Literal["now"]))
+        await ctx.race(ctx.signal("opaque", threading.Event), ctx.signal("go", uuid.UUID))
 
     with serving(worker_of(client, None, deaf)):
         instance = client.start(deaf)
         for name, value in ("opaque", {}), ("go", "yes"):
             client.signal(instance, name, value)
             until(lambda: f"ignored a signal: the signal {name}" in logs(client, instance))
-        client.signal(instance, "go", "now")
+        client.signal(instance, "go", uuid.uuid4())
         client.wait(instance, 60)
     events = "SELECT detail ->> 'name' AS name FROM pi_history WHERE kind = 'signal_unhandled'"
     assert client.sql(events) == [{"name": "opaque"}, {"name": "go"}]

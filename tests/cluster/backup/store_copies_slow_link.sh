@@ -12,6 +12,8 @@ CLUSTERD=$1 CLUSTERCTL=$2
 
 must() { "$@" >said 2>&1 || fail "$*: $(tail -n 20 said)"; }
 store_is() { [ "$(of a copies | sed -n 's/^store  *//p' | xargs)" = "$1" ]; }
+# Unlike `copies`, this does not make the replicas send their writes.
+are_behind() { for node in "$@"; do of "$node" stats -o json | grep -q '"extension_store_copy_state":3' || return 1; done; }
 # With this interval, no replica is late, and only the test starts rounds.
 store=(--extension store --extension-option store.sync_interval=1d --extension-option store.timeout=1s)
 pullers=(a b c)
@@ -31,7 +33,7 @@ until_true "all replicas are whole" after_rounds store_is "3 3 a, b, c"
 pullers=(a b)
 must tc qdisc add dev lo root tbf rate 1mbit burst 16k latency 50ms
 for key in 1 2 3 4; do must of c store put sensors $key "$(head -c 75000 /dev/urandom | base64 -w 0)"; done
-until_true "a round that times out leaves a replica behind" after_rounds store_is "1 3 a (behind), b (behind), c"
+until_true "a round that times out leaves a replica behind" after_rounds are_behind a b
 has "so the writer may not be lost" "$(of a copies | grep '^c ' | xargs)" "c alive no "
 
 pullers=(a)

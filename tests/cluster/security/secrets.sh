@@ -72,6 +72,8 @@ workflow Tails() -> () {
 }
 workflow Excerpts() -> Json { Excerpt() }
 workflow Others() -> Text { Plain() }
+process Quiet() -> Text { exec = ["true"]  stdout = text  $uses }
+workflow Keyed() -> Text { Quiet() }
 process Printed() -> Text { exec = ["sh", "-c", "echo \"\$KEY\""]  stdout = text  $uses }
 process Sized() -> Text { exec = ["sh", "-c", "echo \"\$KEY\""]  stdout = text  $uses  cpu = 0.1 }
 job printing { exec = ["sh", "-c", "echo \"\$KEY\""]  $uses }
@@ -209,7 +211,7 @@ same "pools outlast the deletion of another secret" "$(pools)" "a w"
 of a secret delete key || fail "the secret is not deleted"
 no_pools() { [ -z "$(pools)" ]; }
 until_true "an idle pool does not keep a deleted secret" no_pools
-id=$(of a workflow start Others)
+id=$(of a workflow start Keyed)
 until_true "a deleted secret is missing" shows 'secret "key" does not exist' a workflow show "$id"
 put a key "$lines"
 of a workflow wait "$id" >/dev/null || fail "the workflow does not resume"

@@ -248,6 +248,7 @@ same "and only the same dead letters" "$(metric w dead_letters)" 8
 
 # Retention deletes events that were not published
 
+of w workflow purge --force >/dev/null 2>&1
 of w workflow start Echo gone --wait >/dev/null
 deleted=$(query 'SELECT max(seq) FROM pi_history')
 of w setting set retention 1s >/dev/null
