@@ -160,11 +160,22 @@ static int check_location(struct backup *backup)
 
 /* restic does not tell a missing repository from other failures, but it never initializes an existing one again. What is
  * known about the previous repository does not apply to a new one. */
-int backup_open_repository(struct backup *backup)
+int backup_open_repository(struct backup *backup, bool is_known)
 {
+	const char *list = "";
 	struct restic_call call = {.words = WORDS("init"), .is_quick = true, .may_fail = true};
-	if (check_location(backup) != EXIT_SUCCESS)
+	const struct restic_call reading = {
+		.words = WORDS("cat", "config", "--no-lock"), .is_quick = true, .may_fail = true};
+	if (check_location(backup) != EXIT_SUCCESS || (is_known && backup_get(backup, BACKUP_KEY_LIST, &list) != 0))
 		return EXIT_FAILURE;
+	if (strchr(list, '{') != NULL) {
+		if (backup_try_restic(backup, reading) == 0)
+			return EXIT_SUCCESS;
+		return backup_fail(
+			"cannot open the repository, which has had backups: %s; mount or copy it, or give those "
+			"backups up with `backup configure --force`",
+			backup->error.text);
+	}
 	int code = backup_try_restic(backup, call);
 	if (code == 0) {
 		fprintf(stderr, "created the repository\n");
@@ -172,10 +183,9 @@ int backup_open_repository(struct backup *backup)
 		       backup_put(backup, BACKUP_KEY_LIST, NULL);
 	}
 	struct error creating = backup->error;
-	call.words = WORDS("cat", "config", "--no-lock");
 	if (code == ERR_CLOSED || code == ERR_TIMEOUT || code == ERR_NOT_FOUND)
 		return backup_fail("cannot open the repository: %s", creating.text);
-	if (backup_try_restic(backup, call) == 0)
+	if (backup_try_restic(backup, reading) == 0)
 		return EXIT_SUCCESS;
 	return backup_fail("cannot create or open the repository: %s; %s", creating.text, backup->error.text);
 }

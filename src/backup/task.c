@@ -131,7 +131,7 @@ static int act(struct backup *backup, const char *job, struct slice request)
 	for (; count < REQUEST_WORDS && count < json_count(json_trim(request)); count++)
 		words[count] = backup_text(backup, json_at(json_trim(request), count));
 	if (strcmp(words[0], "open") == 0)
-		return backup_open_repository(backup);
+		return backup_open_repository(backup, count > 1);
 	if (strcmp(words[0], "try-password") == 0)
 		return backup_restic(backup, (struct restic_call){.words = WORDS("cat", "config", "--no-lock"),
 		                                                  .purpose = "open the repository",

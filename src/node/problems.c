@@ -92,7 +92,7 @@ static void take_unhandled(void *list, struct slice workflow, uint64_t instance,
 {
 	problem_add(list, PROBLEM_SIGNAL_UNHANDLED, workflow,
 	            "workflow %" PRIu64
-	            " has completed without handling a signal that it had accepted; such signals so far: %" PRIu64,
+	            " has ended without handling a signal that it had accepted; such signals so far: %" PRIu64,
 	            instance, signals)
 		->instance = instance;
 }

@@ -266,7 +266,8 @@ class OneNode(CodeTest):
         self.assertEqual(self.end(path)[0], "failed")
         self.node.post(f"{path}/retry")
         run, call = sorted([worker.next(), worker.next()], key=lambda call: call["ref"])
-        self.assertEqual((run["ref"], call["input"]["activation"].keys()), (3, {"after", "until", "version", "retried"}))
+        self.assertEqual(run["ref"], 3)
+        self.assertEqual(call["input"]["activation"].keys(), {"after", "until", "version", "retried"})
         self.assertEqual(
             brief(worker.journal(call)),
             [("start", {"n": 1}), ("run", 1, "a"), ("signal", 2, "s"), ("run", 3, "b"), (1, 1)],

@@ -52,6 +52,8 @@ class JobFiles(FileTest):
                                      capture_output=True, check=False).returncode == 0)
         self.assertEqual(self.tree(results), {"0/deep/answer": "42\n", "3/late": "3\n"})
         self.assertEqual(sorted(os.listdir(results)), ["0", "3"])
+        until(lambda: f"has the last copy of: files of the submitted jobs {job}" in self.run_ok("copies"))
+        self.assertIn(f"only copy of: files of the submitted jobs {job};", self.run_failing("member", "leave", "agent"))
 
         (results / "3/late").write_text("edited")
         self.assertIn("exists with other contents", self.run_failing("job", "files", job, results, "--delete"))

@@ -75,6 +75,7 @@
 	"  'node', node, 'node_id', (SELECT max(id) FROM node WHERE name = user.node AND state = 'alive')," \
 	"  'stamp', (SELECT max(iif(h.job = '', '', h.stamp)) FROM " stamps " AS h" \
 	"   WHERE h.node = user.node AND h.path = user.path)," \
+	"  'last_stamp', (SELECT h.stamp FROM " stamps " AS h WHERE h.node = user.node AND h.path = user.path AND h.job = '')," \
 	"  'users', json_group_array(json(user))) AS path FROM user GROUP BY node, user.path ORDER BY node, user.path)"
 
 /* The rows of the key BACKUP_KEY_LIST, newest first. */

@@ -49,6 +49,11 @@ int catalog_has_failed_work(struct catalog *catalog, uint64_t instance, uint32_t
 	return STATEMENT_HAS_ROW(catalog, STATEMENT_HAS_FAILED_WORK, sql_number(instance), sql_number(first_ref));
 }
 
+int catalog_has_progress(struct catalog *catalog, uint64_t instance)
+{
+	return STATEMENT_HAS_ROW(catalog, STATEMENT_HAS_PROGRESS, sql_number(instance));
+}
+
 int catalog_signal_forget(struct catalog *catalog, uint64_t instance, uint64_t seq)
 {
 	return STATEMENT_RUN(catalog, STATEMENT_SIGNAL_FORGET, sql_number(instance), sql_number(seq));

@@ -46,11 +46,12 @@
 	  " AND detail ->> 'name' = ?2 AND detail ->> 'request' IS NULL ORDER BY seq DESC LIMIT 1)") \
 	X(STATEMENT_UNHANDLED_PUT, "INSERT OR REPLACE INTO unhandled_signal SELECT process, id, finished_ms, iif(?2, 1 +" \
 	  " ifnull((SELECT signals FROM unhandled_signal WHERE process = i.process AND time_ms >= ?3), 0), NULL)" \
-	  " FROM pi_instance AS i WHERE id = ?1 AND state = 'completed'") \
+	  " FROM pi_instance AS i WHERE id = ?1 AND (state = 'completed' OR ?2 AND state = 'cancelled')") \
 	X(STATEMENT_UNHANDLED_SINCE, \
 	  "SELECT process, instance, ifnull(signals, 1) FROM unhandled_signal WHERE time_ms >= ?1 ORDER BY 1") \
 	X(STATEMENT_QUEUED_SIGNALS, "SELECT " ROW_NAMES(QUEUED_SIGNAL_COLUMNS) " FROM (SELECT *, EXISTS (SELECT 1 FROM request" \
-	  " WHERE instance = ?1 AND seq = s.seq AND (start IS NOT NULL OR id <> seq)) AS is_settled" \
+	  " WHERE instance = ?1 AND seq = s.seq AND (id <> seq OR start IS NOT NULL AND (?2 OR start ->> 'default' IS NULL)))" \
+	  " AS is_settled" \
 	  " FROM signal AS s WHERE instance = ?1) ORDER BY seq") \
 	X(STATEMENT_HAS_RECEIVED, "SELECT 1 WHERE (SELECT count(*) FROM signal WHERE instance = ?1) <" \
 	  " (SELECT count(*) FROM pi_history WHERE instance = ?1 AND kind = 'signal')") \
@@ -62,6 +63,10 @@
 	X(STATEMENT_CALLS_SUPERSEDE, "UPDATE pi_call SET step = " SUPERSEDED_STEP " WHERE instance = ?1 AND ref IN " LISTED_REFS("?2")) \
 	X(STATEMENT_HAS_FAILED_WORK, "SELECT 1 FROM pi_call WHERE instance = ?1 AND ref >= ?2 AND state = 'failed'" \
 	  " AND kind IN ('run', 'process', 'child')") \
+	X(STATEMENT_HAS_PROGRESS, "SELECT 1 FROM pi_call WHERE instance = ?1 AND state = 'done'" \
+	  " AND kind IN ('run', 'process', 'child', 'send', 'ask', 'signal') AND process NOT GLOB 'clusterd:*'" \
+	  " AND NOT EXISTS (SELECT 1 FROM pi_history WHERE instance = ?1 AND kind = 'call' AND (instr(detail, ',\"purpose\":')" \
+	  " OR seq > (SELECT min(seq) FROM pi_history WHERE instance = ?1 AND kind = 'cancel_raised')))") \
 	X(STATEMENT_REQUESTS_COUNT_OPEN, "SELECT count(*)" OPEN_REQUESTS) \
 	X(STATEMENT_REQUESTS_TRIM, "DELETE FROM request WHERE instance = ?1 AND seq <= ?2 AND finished_ms < ?3") \
 	X(STATEMENT_REQUESTS_DELETE, \

@@ -114,13 +114,13 @@ int catalog_redelivery_failed(struct catalog *catalog, const struct catalog_requ
 }
 
 /* The statement sorts, so it has read all of its rows before `each` changes any. */
-int catalog_queued_signals(struct catalog *catalog, uint64_t instance,
+int catalog_queued_signals(struct catalog *catalog, uint64_t instance, bool completes,
                            int (*each)(void *context, const struct queued_signal *signal), void *context)
 {
 	sqlite3_stmt *statement;
 	int result = catalog_resume(catalog);
-	if (result != 0 ||
-	    (result = STATEMENT_BIND(catalog, STATEMENT_QUEUED_SIGNALS, &statement, sql_number(instance))) != 0)
+	if (result != 0 || (result = STATEMENT_BIND(catalog, STATEMENT_QUEUED_SIGNALS, &statement, sql_number(instance),
+	                                            sql_number(completes))) != 0)
 		return result;
 	while (result == 0 && (result = statement_row(catalog, statement)) == 1) {
 		ROW_READ(struct queued_signal, QUEUED_SIGNAL_COLUMNS);

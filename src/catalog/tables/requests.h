@@ -50,7 +50,7 @@ int catalog_start_detail(struct catalog *catalog, uint64_t instance, struct buff
 int catalog_redelivery_failed(struct catalog *catalog, const struct catalog_request *row, struct slice detail);
 /* The table unhandled_signal has, for each workflow, the last instance that completed without handling a signal. With
  * `counts`, it also counts the signals, from 1 again if the last was before `since`. The first function does nothing
- * unless the instance has completed. */
+ * unless the instance has completed or, with `counts`, was cancelled. */
 int catalog_unhandled_put(struct catalog *catalog, uint64_t instance, bool counts, msec since);
 int catalog_unhandled_since(struct catalog *catalog, msec since,
                             void (*each)(void *context, struct slice workflow, uint64_t instance, uint64_t signals),
@@ -64,7 +64,7 @@ struct queued_signal { ROW_MEMBERS(QUEUED_SIGNAL_COLUMNS) };
 /* clang-format on */
 
 /* Calls `each` in the order of arrival, until that returns something other than 0. It may write to the catalog. */
-int catalog_queued_signals(struct catalog *catalog, uint64_t instance,
+int catalog_queued_signals(struct catalog *catalog, uint64_t instance, bool completes,
                            int (*each)(void *context, const struct queued_signal *signal), void *context);
 /* Returns 1 if a signal has reached the instance and is no longer queued, or else 0 or an error. */
 int catalog_has_received(struct catalog *catalog, uint64_t instance);

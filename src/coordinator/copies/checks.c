@@ -65,6 +65,9 @@ void inventory_take_check(struct copy_inventory *inventory, struct member_facts 
 		if (is_item_of(data, member) && json_step(items, &item))
 			take_item(data, json_number(item));
 	}
+	const char *jobs = json_keep(&inventory->arena, json_get(response, "job_files"));
+	if (jobs[0] != '\0')
+		inventory_add_path(inventory, DATA_JOB_FILES, slice_of(jobs), member->name);
 }
 
 void inventory_end_checks(struct copy_inventory *inventory)

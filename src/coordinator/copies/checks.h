@@ -6,6 +6,7 @@
  *
  *   items       A number for each entry of that list, which is an enum item_check.
  *   files       On a server, {"known", "any", "missing", "bytes"}. It lacks `missing` files of those that it must have.
+ *   job_files   Names the submitted jobs whose working files it keeps, or is empty.
  *   store       The state of its replica, which is an enum replica_report.
  *   unshared    Whether the replica has failed to send its records to another one. */
 #ifndef CLUSTERD_COORDINATOR_COPIES_CHECKS_H

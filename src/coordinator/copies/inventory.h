@@ -18,8 +18,9 @@ enum data_kind {
 	DATA_CATALOG,
 	DATA_STORED_FILES,
 	DATA_STORE,
-	DATA_VOLUME, /* This kind and the next two have a single copy. */
+	DATA_VOLUME, /* This kind and the next three have a single copy. */
 	DATA_HOST_PATH,
+	DATA_JOB_FILES, /* Only a check finds these. */
 	DATA_REPOSITORY,
 	DATA_CLUSTER_SECRET, /* Only a secret that a retained backup needs is listed. */
 	DATA_KIND_COUNT
@@ -91,7 +92,8 @@ struct data_copy {
 	bool has_data; /* The member has some of the data, or had some when it last ran. */
 };
 
-/* A data set is the catalog, all stored files, the store, one volume, one host path, the repository of backups, or one cluster secret. */
+/* A data set is the catalog, all stored files, the store, one volume, one host path, a node's files of submitted jobs, the
+ * repository of backups, or one cluster secret. */
 struct data_set {
 	enum data_kind kind;
 	const char *name;

@@ -3,8 +3,8 @@
 
 #include "base/json_writer.h"
 
-const char *const data_kind_names[DATA_KIND_COUNT] = {"catalog",   "stored_files", "store",         "volume",
-                                                      "host_path", "repository",   "cluster_secret"};
+const char *const data_kind_names[DATA_KIND_COUNT] = {"catalog",   "stored_files", "store",      "volume",
+                                                      "host_path", "job_files",    "repository", "cluster_secret"};
 
 static void write_copy(struct json_writer *json, enum data_kind kind, const struct data_copy *copy)
 {

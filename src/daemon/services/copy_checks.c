@@ -8,6 +8,7 @@
 #include "coordinator/file_inventory.h"
 #include "daemon/services/volume_service.h"
 #include "executor/tasks/host_paths.h"
+#include "executor/tasks/retention.h"
 #include "executor/tasks/volume_records.h"
 #include "net/jobs_watch.h"
 #include "os/clock.h"
@@ -15,6 +16,8 @@
 #include "store/handover_file.h"
 
 #include <fcntl.h>
+#include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -26,6 +29,7 @@
 #define POLL_MS 10
 #define STOP_MS 10000
 #define STOP_STREAM 0
+#define JOBS_NAMED_MAX 5
 
 struct copy_checks {
 	struct copy_checks_options options;
@@ -55,7 +59,10 @@ struct check {
 	struct slice items;
 	const char *catalog_path; /* NULL on an agent, and on a server that is behind the log */
 	const char *file_directory, *volume_directory;
-	struct buffer verdicts;
+	char **kept_paths; /* of the results of submitted jobs; `kept` has their jobs */
+	struct held_directory *kept;
+	size_t kept_count;
+	struct buffer verdicts, jobs;
 	struct file_ids missing;
 	bool knows_files, has_files, lacks_volume;
 };
@@ -109,6 +116,26 @@ static void check_files(struct check *check)
 	mem_free(files);
 }
 
+static void check_job_files(struct check *check)
+{
+	uint64_t named[JOBS_NAMED_MAX];
+	size_t count = 0;
+	for (size_t i = 0; i < check->kept_count; i++) {
+		size_t at = 0;
+		while (at < count && named[at] != check->kept[i].hold.owner)
+			at++;
+		if (at < count || check->kept_paths[i] == NULL || !task_directory_has_files(check->kept_paths[i]))
+			continue;
+		if (count == JOBS_NAMED_MAX) {
+			buffer_append_string(&check->jobs, " and more");
+			return;
+		}
+		buffer_format(&check->jobs, "%s%" PRIu64, count > 0 ? ", " : "",
+		              named[count] = check->kept[i].hold.owner);
+		count++;
+	}
+}
+
 static void read_disk(struct job *job)
 {
 	struct check *check = (struct check *)job;
@@ -117,6 +144,7 @@ static void read_disk(struct job *job)
 	JSON_EACH (item, check->items)
 		json_write_uint(&json, NULL, check_item(check, item));
 	json_end_array(&json);
+	check_job_files(check);
 	if (check->catalog_path != NULL)
 		check_files(check);
 }
@@ -128,6 +156,8 @@ static void free_check(struct job *job)
 	struct check *check = (struct check *)job;
 	file_ids_finish(&check->missing);
 	buffer_finish(&check->verdicts);
+	buffer_finish(&check->jobs);
+	mem_free(check->kept);
 	arena_finish(&check->arena);
 	mem_free(check);
 }
@@ -148,6 +178,7 @@ static void respond(const struct check *check)
 	json_write_uint(&json, "missing", check->missing.count);
 	json_write_uint(&json, "bytes", bytes);
 	json_end_object(&json);
+	json_write_slice(&json, "job_files", buffer_slice(&check->jobs));
 	json_write_uint(&json, "store", options->look_at_store(options->context));
 	json_write_bool(&json, "unshared", check->is_unshared);
 	json_end_object(&json);
@@ -175,6 +206,19 @@ static void disk_was_read(struct job *job)
 	wake(check->checks);
 }
 
+static void list_kept(struct check *check)
+{
+	const struct retention *retention = allocations_retention(check->checks->options.allocations);
+	char path[PATH_MAX];
+	check->kept = retention_list_holds(retention, &check->kept_count);
+	check->kept_paths = (char **)arena_alloc(&check->arena, check->kept_count * sizeof *check->kept_paths);
+	for (size_t i = 0; i < check->kept_count; i++) {
+		if (check->kept[i].hold.kind == HOLD_RESULTS &&
+		    retention_has(retention, check->kept[i].id, path, sizeof path))
+			check->kept_paths[i] = arena_string(&check->arena, slice_of(path));
+	}
+}
+
 static void begin_reading(struct check *check)
 {
 	const struct copy_checks_options *options = &check->checks->options;
@@ -186,6 +230,7 @@ static void begin_reading(struct check *check)
 	}
 	if (has_log)
 		check->catalog_path = arena_string(&check->arena, slice_of(options->catalog_path));
+	list_kept(check);
 	check->disk = DISK_IS_READ;
 	jobs_give(check->checks->thread, &check->job);
 }

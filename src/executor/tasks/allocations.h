@@ -135,6 +135,7 @@ int allocations_find_output(const struct allocations *allocations, uint64_t id, 
 int allocations_find_files(struct allocations *allocations, uint64_t id, char **ret_path);
 int allocations_delete_results(struct allocations *allocations, uint64_t job, uint64_t id); /* with the output */
 struct retention *allocations_retention(const struct allocations *allocations);
+bool task_directory_has_files(const char *directory); /* Looks into its work/, on any thread. */
 /* The output `name` (stdout, stderr) in that directory: as allocations_read_output. `ret_at_end`: up to what there is now. No state. */
 int task_output_read(const char *directory, const char *name, int64_t offset, size_t size, struct buffer *ret_output,
                      uint64_t *ret_offset, bool *ret_at_end, struct error *error);

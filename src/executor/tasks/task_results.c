@@ -40,7 +40,7 @@ static void remove_program(const struct task *task)
 	closedir(work);
 }
 
-static bool has_files(const char *directory)
+bool task_directory_has_files(const char *directory)
 {
 	DIR *work = open_work(directory);
 	size_t entries = 0; /* including . and .. */
@@ -67,7 +67,8 @@ struct retention_hold task_results_settle(const struct task *task)
 		retention_large_output(task->directory, true);
 	} else if (task_is_submitted(task)) {
 		remove_program(task);
-		if (has_files(task->directory) || has_output(task, "stdout.0") || has_output(task, "stderr.0"))
+		if (task_directory_has_files(task->directory) || has_output(task, "stdout.0") ||
+		    has_output(task, "stderr.0"))
 			return (struct retention_hold){.kind = HOLD_RESULTS, .owner = task_job(task)};
 	}
 	if (task->failed && call->instance != 0)
@@ -86,7 +87,8 @@ int allocations_find_files(struct allocations *allocations, uint64_t id, char **
 	if (task_find(allocations, id) != NULL)
 		return ERR_BUSY;
 	if (retention_find_results(allocations->retention, id) == NULL ||
-	    !retention_has(allocations->retention, id, directory, sizeof directory) || !has_files(directory))
+	    !retention_has(allocations->retention, id, directory, sizeof directory) ||
+	    !task_directory_has_files(directory))
 		return ERR_NOT_FOUND;
 	*ret_path = mem_format("%s/work", directory);
 	return 0;

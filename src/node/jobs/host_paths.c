@@ -84,8 +84,10 @@ static void take_stamp(void *context, struct slice path)
 	struct arena *arena = &state->reported.arena;
 	struct buffer key = BUFFER_EMPTY;
 	struct buffer stamp = BUFFER_EMPTY;
-	bool runs_once = allocation->definition->job->type == JOB_BATCH;
-	struct slice job = runs_once ? SLICE("") : allocation->definition->name;
+	const struct job_settings *settings = allocation->definition->job;
+	bool is_optional = settings->type == JOB_BATCH &&
+	                   json_kind(json_get(settings->backup, keep(arena, path).data)) != JSON_OBJECT;
+	struct slice job = is_optional ? SLICE("") : allocation->definition->name;
 	uint32_t task = job_kind(allocation->job) == JOB_SERVICE ? allocation->task : 0;
 	buffer_append_slice(&key, path);
 	json_get_text(reporting->stamps, buffer_string(&key), &stamp);

@@ -57,13 +57,22 @@ restore() { # PATH
 }
 of a job stop db >/dev/null
 of a job wait db 2>/dev/null
-mkdir -m 777 results scratch
-job_file once "job once { exec = [\"true\"] writable = [\"$work/results\", \"$work/scratch\"] }"
+mkdir -m 777 results scratch archive
+job_file once "job once { exec = [\"true\"] writable = [\"$work/results\", \"$work/scratch\", \"$work/archive\"] }"
 of a job run jobs/once.flow --wait >/dev/null 2>&1 || fail "the batch job fails"
-rmdir scratch
+rmdir scratch && mv archive unmounted-archive && mkdir archive
 of a host-path forget "$work/dumped" --node a || fail "cannot forget a path"
 succeeds "the last copy of a forgotten path is kept" "a:$work/dumped is not in this backup" backup run
-same "the paths of ended jobs are saved, unless a batch job's is deleted" "$(backup list -o jsonl | grep -m 1 '"repository"' | grep -o '"volumes":[0-9]*')" '"volumes":7'
+same "the paths of ended jobs are saved, unless a batch job's is deleted or replaced" "$(backup list -o jsonl | grep -m 1 '"repository"' | grep -o '"volumes":[0-9]*')" '"volumes":7'
+job_file named "job named { exec = [\"true\"] writable = [\"$work/archive\"] backup = {\"$work/archive\": live} }"
+of a job run jobs/named.flow --wait >/dev/null 2>&1 || fail "the batch job with a method fails"
+mv archive unmounted-named && mkdir archive
+fails "a batch job's path with a method must be there" "archive on a: it is not what its tasks have used" backup run
+of a host-path forget "$work/archive" --node a || fail "cannot forget a batch job's path"
+mv repository unmounted-repository
+fails "a missing repository is not replaced" "backup configure --force" backup configure --keep-last 5
+mv -T unmounted-repository repository
+succeeds "and is used when it is back" "with 7 volumes" backup run
 restore "$work/a,b" || fail "cannot restore a path with a comma"
 same "it has its own files" "$(ls a,b)" comma
 succeeds "no task of a restored cluster starts without its path" "setting set paused false" \

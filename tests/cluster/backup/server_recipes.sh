@@ -57,12 +57,12 @@ fill_store() { # KEYS, of 500 kB each
 	done
 }
 
-# A new kind of data needs a place in fill_cluster and read_everything. Host paths and backups keep a server from being
-# replaced, so only procedures.sh has those, and the secrets that backups need.
+# A new kind of data needs a place in fill_cluster and read_everything. Host paths, files of jobs and backups keep a server from
+# being replaced, so other tests have those, and the secrets that backups need.
 has_every_kind() {
 	of a copies -o json | python3 -c 'import json, sys
 copies = json.load(sys.stdin)
-print(*set(copies["kinds"]) - {"host_path", "repository", "cluster_secret"} - {data["kind"] for data in copies["data"]})' >lacking || fail "there is no inventory"
+print(*set(copies["kinds"]) - {"host_path", "repository", "cluster_secret", "job_files"} - {data["kind"] for data in copies["data"]})' >lacking || fail "there is no inventory"
 	same "the kinds of data that the cluster lacks" "$(cat lacking)" ""
 }
 

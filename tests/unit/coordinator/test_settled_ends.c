@@ -85,6 +85,32 @@ static void completion_reports_and_counts_each_signal(void **state)
 	assert_tells(fixture, COUNTED, "Main|3");
 }
 
+static void a_cancellation_reports_each_signal(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	function_starts(fixture);
+	adds(fixture, "add", "1");
+	adds(fixture, "add", "2");
+	asks(fixture, &ENTRY_CONTROL(.instance = 2, .action = CONTROL_TERMINATE));
+	assert_tells(fixture, UNHANDLED, "2|add|1,2|add|2");
+	assert_tells(fixture, COUNTED, "Child|2");
+}
+
+static void a_retry_that_repeats_the_work_of_a_child_needs_force(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	function_starts(fixture);
+	function_answers(fixture, "{'op':'start','ref':1,'name':'Child'}");
+	instance_answers(fixture, 2, "{'op':'start','ref':1,'name':'Child'}," RUN(2, "'error':'no','retry':false"));
+	instance_answers(fixture, 3, RUN(1, "'output':1") "," WAIT(2, "paid"));
+	instance_answers(fixture, 2, "{'op':'fail','error':'no','failures':[2]}");
+	function_answers(fixture, "{'op':'fail','error':'no','failures':[1]}");
+	asks(fixture, &ENTRY_RETRY(.instance = 1));
+	assert_said(fixture, "has cancelled workflow 3 midway");
+	asks(fixture, &ENTRY_RETRY(.instance = 1, .force = true));
+	assert_tells(fixture, "SELECT state FROM pi_instance WHERE id <> 3", "running,running,running");
+}
+
 static void an_older_cluster_neither_moves_nor_reports_a_signal(void **state)
 {
 	struct machine_fixture *fixture = *state;
@@ -196,6 +222,8 @@ int main(void)
 		MACHINE_TEST(a_signal_that_has_started_an_instance_in_vain_is_reported),
 		MACHINE_TEST(a_failure_keeps_its_signals_and_a_fork_takes_them),
 		MACHINE_TEST(completion_reports_and_counts_each_signal),
+		MACHINE_TEST(a_cancellation_reports_each_signal),
+		MACHINE_TEST(a_retry_that_repeats_the_work_of_a_child_needs_force),
 		MACHINE_TEST(an_older_cluster_neither_moves_nor_reports_a_signal),
 		MACHINE_TEST(an_open_wait_refuses_a_value_of_another_type),
 		MACHINE_TEST(an_unread_signal_returns_to_the_front_once),

@@ -131,7 +131,7 @@ static void a_row_lasts_as_long_as_the_nodes_keep_its_file(void **state)
 static void registers_and_uploads(struct machine_fixture *fixture)
 {
 	registers(fixture, FLOWS);
-	for (char digit = '1'; digit <= '7'; digit++)
+	for (char digit = '1'; digit != '8'; digit++)
 		records(fixture, FILE_STORED, digit);
 }
 

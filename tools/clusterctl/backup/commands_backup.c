@@ -30,6 +30,7 @@ static const struct command_line commands[] = {
 			{"--verify-every", NULL, "DURATION", "how often a run verifies a part of the repository (default 1d)"},
 			{"--verify-parts", NULL, "N", "the number of those parts, which are read in turn (default 7)"},
 			{"--later", NULL, NULL, "leave the first backup to the schedule"},
+			{"--force", NULL, NULL, "create the repository again if it is missing, and give up its backups"},
 		},
 		.run = run_backup_configure,
 	},

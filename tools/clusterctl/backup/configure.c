@@ -229,7 +229,7 @@ static int switch_jobs(struct backup *backup, const struct buffer *tool, const s
 }
 
 /* Runs BACKUP_SETUP_JOB with the options. The `digests` are approved for that time, in addition to `before`. */
-static int run_setup(struct backup *backup, const char *node, const char *action, const char *before,
+static int run_setup(struct backup *backup, const char *node, const char *const *action, const char *before,
                      const char *digests)
 {
 	struct buffer setup = BUFFER_EMPTY;
@@ -242,10 +242,28 @@ static int run_setup(struct backup *backup, const char *node, const char *action
 		                      backup_approval_of(backup, buffer_slice(&setup))),
 		        PART_NOW);
 		approve(backup, before, PART_OTHERWISE);
-		code = backup_dispatch(backup, BACKUP_SETUP_JOB, version, WORDS(action));
+		code = backup_dispatch(backup, BACKUP_SETUP_JOB, version, action);
 	}
 	buffer_finish(&setup);
 	return code;
+}
+
+static const struct arguments *no_options(struct context *context)
+{
+	static const char *const none[FLAGS_MAX];
+	struct arguments *empty = arena_alloc(&context->arena, sizeof *empty);
+	*empty = (struct arguments){.command = &commands_backup.commands[0], .flags = none};
+	return empty;
+}
+
+static bool keeps_repository(struct backup *backup)
+{
+	const struct arguments *arguments = arguments_of(backup), *in_force;
+	if (flag_given(arguments, "--force"))
+		return false;
+	return backup_keep_options_in_force(context_of(backup), no_options(context_of(backup)), &in_force) !=
+	               EXIT_DONE ||
+	       strcmp(flag_or(in_force, "--repository", ""), flag_or(arguments, "--repository", "")) == 0;
 }
 
 /* The configuration in force is only replaced once the new one has opened its repository. */
@@ -261,7 +279,8 @@ static int install_jobs(struct backup *backup, const char *node)
 	int code = backup_query(backup, SETTING_VALUE, BACKUP_APPROVAL_SETTING, &before);
 	if (code == EXIT_DONE)
 		code = submit(backup, &schedule, REGISTRATION_CHECK);
-	if (code == EXIT_DONE && (code = run_setup(backup, node, "open", before, after)) != EXIT_DONE)
+	const char *const *action = keeps_repository(backup) ? WORDS("open", "known") : WORDS("open");
+	if (code == EXIT_DONE && (code = run_setup(backup, node, action, before, after)) != EXIT_DONE)
 		fprintf(stderr, "The configuration is unchanged.\n");
 	if (code == EXIT_DONE)
 		code = switch_jobs(backup, &tool, &schedule, after);
@@ -341,7 +360,7 @@ static int try_password(struct backup *backup)
 	if (code == EXIT_DONE)
 		code = backup_query(backup, SETTING_VALUE, BACKUP_APPROVAL_SETTING, &before);
 	parts_begin(context);
-	if (code == EXIT_DONE && (code = run_setup(backup, NULL, "try-password", before, "")) == EXIT_DONE)
+	if (code == EXIT_DONE && (code = run_setup(backup, NULL, WORDS("try-password"), before, "")) == EXIT_DONE)
 		try_ask(context,
 		        REQUEST(set_setting, SetSetting, .name = unconst(BACKUP_APPROVAL_SETTING),
 		                .value = unconst(before)),
@@ -351,9 +370,7 @@ static int try_password(struct backup *backup)
 
 int backup_try_password(struct context *context, const char *secret)
 {
-	static const char *const none[FLAGS_MAX];
-	const struct arguments empty = {.command = &commands_backup.commands[0], .flags = none};
-	const struct arguments *arguments = with_option(context, &empty, "--password-secret", secret);
+	const struct arguments *arguments = with_option(context, no_options(context), "--password-secret", secret);
 	int code = backup_keep_options_in_force(context, arguments, &arguments);
 	return code != EXIT_DONE ? code : backup_with(context, arguments, try_password);
 }

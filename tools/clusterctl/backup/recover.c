@@ -79,7 +79,10 @@ static int make_room(struct backup *backup, const char *directory, const char **
 	    rename(path, *from = backup_format(backup, "%s.before-%s", path, backup_time_name(backup))) != 0)
 		return backup_fail("cannot move %s aside: %s; recover into another --data-dir", directory,
 		                   strerror(errno));
-	fprintf(stderr, "The old data directory is now %s. Delete it when the new cluster works.\n", *from);
+	fprintf(stderr,
+	        "The old data directory is now %s. Delete it when the new cluster works, and you have copied what you "
+	        "need of its logs and of the files of submitted jobs, which `job files` no longer finds.\n",
+	        *from);
 	if (mkdir(path, old.st_mode & 07777) != 0 || (geteuid() == 0 && chown(path, old.st_uid, old.st_gid) != 0))
 		return backup_fail("cannot create %s: %s", path, strerror(errno));
 	return EXIT_DONE;

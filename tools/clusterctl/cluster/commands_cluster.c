@@ -60,7 +60,7 @@ static const struct command_line commands[] = {
 		.example = "clusterctl member leave node3",
 		.values_max = 1,
 		.flags = {{"--force", NULL, NULL,
-                           "leave with the last copy of volumes, host paths, backups or the store"}},
+                           "leave with the last copy of volumes, host paths, files of jobs, backups or the store"}},
 		.run = run_member_leave,
 	},
 	{

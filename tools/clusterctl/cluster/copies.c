@@ -36,6 +36,7 @@ static void append_name(struct context *context, struct slice data, struct buffe
 		const char *kind, *prefix;
 	} kinds[] = {{"volume", "volume "},
 	             {"host_path", "host path "},
+	             {"job_files", "files of the submitted jobs "},
 	             {"repository", "repository "},
 	             {"cluster_secret", "cluster secret "}};
 	for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)

@@ -136,6 +136,8 @@ static int check_data(struct context *context, struct departure *departure, stru
 	note_loss(departure, copies_names_of_kind(context, inventory, member, "volume"),
 	          "move each, or give it up with `clusterctl volume delete` or `volume forget`");
 	note_loss(departure, copies_names_of_kind(context, inventory, member, "host_path"), HOST_PATH_ADVICE);
+	note_loss(departure, copies_names_of_kind(context, inventory, member, "job_files"),
+	          "fetch or free those of each job with `clusterctl job files ID [DIR] --delete`");
 	note_loss(departure, copies_names_of_kind(context, inventory, member, "repository"), REPOSITORY_ADVICE);
 	if (json_is(store, "unloaded"))
 		note_loss(departure, "its last writes to the store",

@@ -141,7 +141,11 @@ function endTurn(): void {
     const watched = promise;
     if (isHandled(watched)) continue;
     // An operation's own `then` would count this as a read.
-    void Promise.prototype.then.call(watched, null, (error) => isHandled(watched) || player?.noteRejection(watched, error));
+    void Promise.prototype.then.call(
+      watched,
+      null,
+      (error) => isHandled(watched) || player?.noteRejection(watched, error),
+    );
   }
 }
 

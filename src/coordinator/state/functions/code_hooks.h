@@ -70,6 +70,8 @@ int code_retry_blocked(struct machine *machine, uint64_t id, bool *ret_done, str
 /* Sets the answer if the failed instance cannot be retried. */
 int code_prepare_retry(struct machine *machine, uint64_t id, bool force, struct answer *ret_answer,
                        struct error *error);
+/* Sets the answer if a retry would repeat the work of a child that the failure has cancelled. */
+int code_check_children(struct machine *machine, uint64_t id, struct answer *ret_answer);
 /* For a forced retry: takes the operations that have handled the failure out of the journal. */
 int code_supersede_handlers(struct machine *machine, uint64_t id);
 int code_resume(struct machine *machine, struct running *running, struct error *error);

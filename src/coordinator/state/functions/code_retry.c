@@ -52,12 +52,12 @@ int code_prepare_retry(struct machine *machine, uint64_t id, bool force, struct 
 		return code_catalog_error(machine, found, error);
 	if (found == 1 && numbers.compensated && machine->version >= FEATURE_FORCED_RETRIES) {
 		if (!force)
-			*ret_answer = answer_error(ERR_CONFLICT,
-			                           "workflow %" PRIu64
-			                           " cannot be retried: its function handled the failure with further "
-			                           "operations, which may have undone its work; fork it, or if they "
-			                           "have not, use `retry --force`, which repeats no finished step",
-			                           id);
+			*ret_answer = answer_error(
+				ERR_CONFLICT,
+				"workflow %" PRIu64 " cannot be retried: its function handled the failure with further "
+				"operations, which may have undone its work; fork it, or if they "
+				"have not, use `retry --force`, which repeats none of its finished steps",
+				id);
 	} else if (found == 0 || numbers.compensated)
 		*ret_answer = answer_error(ERR_CONFLICT,
 		                           "workflow %" PRIu64
@@ -65,6 +65,79 @@ int code_prepare_retry(struct machine *machine, uint64_t id, bool force, struct 
 		                           "the failure, which may have undone its work; start a new one",
 		                           id);
 	return 0;
+}
+
+static uint64_t last_settled(const struct code_numbers *numbers)
+{
+	return numbers->settled > numbers->start_seq ? numbers->settled : numbers->start_seq;
+}
+
+/* Appends the refs of the operations that a retry opens again. `failures` is that member of the command `fail`. */
+static int list_reopened(struct machine *machine, uint64_t id, const struct code_numbers *numbers,
+                         struct buffer *failures, struct buffer *refs)
+{
+	int code = read_refs(machine, id, "failures", failures);
+	return code != 0 ? code
+	                 : catalog_calls_unsettled(machine->catalog, id, (uint32_t)numbers->first_ref,
+	                                           last_settled(numbers), buffer_slice(failures), refs);
+}
+
+static int find_lost_progress(struct machine *machine, uint64_t id, uint64_t *ret_child);
+
+static int check_child(struct machine *machine, uint64_t parent, uint32_t ref, uint64_t *ret_child)
+{
+	struct catalog_link link;
+	struct catalog_instance row;
+	int code = catalog_link_of_parent(machine->catalog, parent, ref, &link);
+	if (code == 0 && link.child != 0 && link.started)
+		code = catalog_instance_read(machine->catalog, link.child, &row);
+	if (code != 0 || link.child == 0 || !link.started)
+		return code == ERR_NOT_FOUND ? 0 : code;
+	if (slice_is(row.state, "failed"))
+		return find_lost_progress(machine, link.child, ret_child);
+	if (link.detached || !(slice_is(row.state, "cancelled") || slice_is(row.phase, "cancelling")))
+		return 0;
+	if ((code = catalog_has_progress(machine->catalog, link.child)) == 1)
+		*ret_child = link.child;
+	return code < 0 ? code : 0;
+}
+
+/* Finds a descendant that a retry would start anew, although it has done work and has not undone that. */
+static int find_lost_progress(struct machine *machine, uint64_t id, uint64_t *ret_child)
+{
+	struct buffer refs = BUFFER_EMPTY, failures = BUFFER_EMPTY;
+	struct code_numbers numbers = {0};
+	int code = code_read_numbers(machine, id, &numbers);
+	if (code == 1)
+		code = list_reopened(machine, id, &numbers, &failures, &refs);
+	for (size_t at = 0; at < refs.size && code == 0 && *ret_child == 0; at += sizeof(uint32_t)) {
+		uint32_t ref;
+		memcpy(&ref, refs.data + at, sizeof ref);
+		code = check_child(machine, id, ref, ret_child);
+	}
+	buffer_finish(&failures);
+	buffer_finish(&refs);
+	return code;
+}
+
+int code_check_children(struct machine *machine, uint64_t id, struct answer *ret_answer)
+{
+	struct catalog_instance row;
+	uint64_t child = 0;
+	if (machine->version < FEATURE_FORCED_RETRIES)
+		return 0;
+	int code = machine_flush(machine);
+	if (code == 0 && (code = catalog_instance_read(machine->catalog, id, &row)) == 0 &&
+	    slice_is(row.state, "failed") && registry_find(machine->registry, row.process, row.version)->duties != NULL)
+		code = find_lost_progress(machine, id, &child);
+	if (child != 0)
+		*ret_answer = answer_error(
+			ERR_CONFLICT,
+			"workflow %" PRIu64 " cannot be retried: its failure has cancelled workflow %" PRIu64
+			" midway, which would begin again, repeat its finished steps and wait for its "
+			"signals anew; if that is safe, use `retry --force`",
+			id, child);
+	return code == ERR_NOT_FOUND ? 0 : code;
 }
 
 /* Rebuilds the command that opened a call. False if its arguments were too large to be kept. */
@@ -198,7 +271,6 @@ int code_resume(struct machine *machine, struct running *running, struct error *
 	if (code != 0)
 		return code;
 	struct code_state *state = running->code;
-	uint64_t settled = state->is.settled > state->is.start_seq ? state->is.settled : state->is.start_seq;
 	state->token[0] = '\0';
 	state->inbox_whole = false;
 	state->is.retried += machine->version >= FEATURE_REQUESTS;
@@ -206,12 +278,10 @@ int code_resume(struct machine *machine, struct running *running, struct error *
 	if (running->build != NULL) /* Its own build may fail again before it receives the queued signals. */
 		state->is.forced_seq = machine->history_seq;
 	code_dirty(machine, state);
-	code = read_refs(machine, running->id, "failures", &failures);
+	code = list_reopened(machine, running->id, &state->is, &failures, &refs);
 	if (code == 0)
-		code = catalog_calls_unsettled(machine->catalog, running->id, (uint32_t)state->is.first_ref, settled,
-		                               buffer_slice(&failures), &refs);
-	if (code == 0)
-		code = catalog_failures_forget(machine->catalog, running->id, settled, buffer_slice(&failures));
+		code = catalog_failures_forget(machine->catalog, running->id, last_settled(&state->is),
+		                               buffer_slice(&failures));
 	buffer_finish(&failures);
 	if (code == 0)
 		code = chunks_expect_repeats(machine, running->id, state->is.answered);

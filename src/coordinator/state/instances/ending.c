@@ -661,6 +661,9 @@ int instance_retry(struct machine *machine, const Log__Entry *command, bool stay
 
 int apply_retry(struct machine *machine, const Log__Entry *command, struct answer *ret_answer, struct error *error)
 {
+	int code = command->retry->force ? 0 : code_check_children(machine, command->retry->instance, ret_answer);
+	if (code != 0 || ret_answer->code != 0)
+		return code_catalog_error(machine, code, error);
 	return instance_retry(machine, command, !command->retry->renew, ret_answer, error);
 }
 
@@ -670,6 +673,8 @@ int machine_retry_obstacle(struct machine *machine, uint64_t id, struct buffer *
 	struct retried retried = {0};
 	struct answer answer = {0};
 	int code = prepare_retry(machine, &command, &retried, &answer, error);
+	if (code == 0 && answer.code == 0)
+		code = code_catalog_error(machine, code_check_children(machine, id, &answer), error);
 	if (answer.text != NULL)
 		buffer_append_slice(out, text_slice(answer.text));
 	text_release(answer.text);

@@ -22,8 +22,8 @@ struct call *call_create(struct machine *machine, struct running *running, uint3
 void call_dirty(struct machine *machine, struct call *call);
 void running_dirty(struct machine *machine, struct running *running);
 int running_flush(struct machine *machine, const struct running *running);
-int machine_flush(struct machine *machine);        /* dirty calls and instances into the catalog */
-int machine_flush_calls(struct machine *machine);  /* the same without checkpoints, which memory can stand in for */
+int machine_flush(struct machine *machine);       /* dirty calls and instances into the catalog */
+int machine_flush_calls(struct machine *machine); /* the same without checkpoints, which memory can stand in for */
 /* Writes the dirty calls of the instance, or of all if that is 0. They stay dirty and in memory, so a command may go on. */
 int machine_write_calls(struct machine *machine, uint64_t instance);
 int machine_flush_closed(struct machine *machine); /* those that are over; other calls stay dirty */

@@ -375,5 +375,5 @@ int requests_end(struct machine *machine, struct running *running, const char *s
 	int code = abandon_all(machine, running, true, how);
 	if (code == 0)
 		code = abandon_all(machine, running, false, how);
-	return code != 0 ? code : unhandled_end(machine, running, strcmp(state, "completed") == 0);
+	return code != 0 ? code : unhandled_end(machine, running, state);
 }

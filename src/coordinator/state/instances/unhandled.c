@@ -77,17 +77,18 @@ static int report_queued(void *context, const struct queued_signal *signal)
 	if (signal->is_settled)
 		return 0;
 	code_defer(visit->machine, note_problem, visit->running->id);
-	return add_event(visit->machine, visit->running->id, signal->name, "the workflow completed first",
-	                 signal->value);
+	return add_event(visit->machine, visit->running->id, signal->name, "the workflow ended first", signal->value);
 }
 
-int unhandled_end(struct machine *machine, struct running *running, bool completes)
+int unhandled_end(struct machine *machine, struct running *running, const char *state)
 {
-	for (uint64_t i = 0; completes && running->code != NULL && i < running->code->is.dropped; i++)
+	bool completes = strcmp(state, "completed") == 0;
+	bool is_final = completes || (machine->version >= FEATURE_SETTLED_ENDS && strcmp(state, "cancelled") == 0);
+	for (uint64_t i = 0; is_final && running->code != NULL && i < running->code->is.dropped; i++)
 		code_defer(machine, note_problem, running->id);
-	if (!completes || running->has_no_signals || machine->version < FEATURE_SETTLED_ENDS)
+	if (!is_final || running->has_no_signals || machine->version < FEATURE_SETTLED_ENDS)
 		return 0;
-	return catalog_queued_signals(machine->catalog, running->id, report_queued,
+	return catalog_queued_signals(machine->catalog, running->id, completes, report_queued,
 	                              &(struct visit){machine, running, NULL});
 }
 
@@ -117,5 +118,6 @@ int unhandled_pass_on(struct machine *machine, uint64_t origin, struct running *
 {
 	if (machine->version < FEATURE_SETTLED_ENDS)
 		return 0;
-	return catalog_queued_signals(machine->catalog, origin, send_to_fork, &(struct visit){machine, fork, error});
+	return catalog_queued_signals(machine->catalog, origin, false, send_to_fork,
+	                              &(struct visit){machine, fork, error});
 }

@@ -15,7 +15,7 @@ int signal_dropped(struct machine *machine, struct running *running, struct slic
 /* The instance has ended, and no event may follow its last one. So this corrects the event `redelivered`. */
 int signal_not_redelivered(struct machine *machine, const struct catalog_request *row, struct slice reason);
 /* Reports what is left. Call it before the last event, when the rows of `request` have been settled. */
-int unhandled_end(struct machine *machine, struct running *running, bool completes);
+int unhandled_end(struct machine *machine, struct running *running, const char *state);
 /* Sends a new fork the signals that are queued for its origin. */
 int unhandled_pass_on(struct machine *machine, uint64_t origin, struct running *fork, struct error *error);
 
