@@ -111,6 +111,7 @@ struct flow_run {
 	bool cancel_wanted;
 	bool cancel_sent;
 	bool cancelled;      /* acknowledged */
+	bool needs_force; /* Its next retry repeats the work of a cancelled child. */
 	bool ended;          /* its end was told, and cannot change */
 	bool failed;         /* it was told to have failed: it is to be retried */
 	bool busy;           /* a request about it is on its way */

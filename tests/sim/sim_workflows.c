@@ -203,6 +203,7 @@ static void fill(struct sim *sim, const struct client_request *request, Clusterd
 		clusterd__wire__retry__init(message->retry = &bodies->retry);
 		message->body_case = CLUSTERD__WIRE__REQUEST__BODY_RETRY;
 		message->retry->instance = request->run->id;
+		message->retry->force = request->run->needs_force;
 		break;
 	default:
 		clusterd__wire__register__init(message->register_ = &bodies->registering);
@@ -326,6 +327,7 @@ static void take_answer(struct sim *sim, const struct client_request *request, c
 		if (code != 0 && code != ERR_CONFLICT)
 			sim_fail(sim, "a retry of workflow %" PRIu64 " is refused: %s", run->id, response->error->text);
 		run->failed = false;
+		run->needs_force = code != 0 && strstr(response->error->text, "midway") != NULL;
 		break;
 	default:
 		if (code != 0)

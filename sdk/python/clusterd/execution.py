@@ -363,6 +363,8 @@ class Execution:
                 ctx = Context(self)
                 function = functools.partial(self.definition.function, ctx, **arguments)
                 value, text = self._encode_result(await around_workflow(self.definition.middleware, ctx, function))
+                if self.loop.has_unstarted_tasks():  # The end then waits for their first steps.
+                    await asyncio.sleep(0)
             finally:
                 await self._close_generators()
             self._finish("return", {"value": value}, b'{"op":"return","value":%b}' % text)

@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import contextvars
+import inspect
 import itertools
 import math
 import sys
@@ -339,6 +340,12 @@ class Loop(BareLoop):
             self._failures = list(filter(_is_unseen, self._failures))
             self._prune_at = 2 * len(self._failures) + PRUNE_AT_LEAST
         self._failures.append(future)
+
+    def has_unstarted_tasks(self) -> bool:
+        return len(self._tasks) > 1 and any(
+            inspect.iscoroutine(coroutine := each.get_coro()) and inspect.getcoroutinestate(coroutine) == "CORO_CREATED"
+            for each in self._tasks
+        )
 
     def unseen_errors(self) -> list[BaseException]:
         """Returns the errors of the operations and tasks that the function has neither read nor given up."""

@@ -57,7 +57,10 @@ export function label({ op, name }: { op: string; name: string }): string {
 
 /** The innermost place on the stack that is not in this package. */
 export function sourceLine(): string {
+  const limit = Error.stackTraceLimit;
+  Error.stackTraceLimit = 30; // A client's request has more than the default of 10 frames in this package.
   const frames = new Error().stack?.split("\n").slice(1) ?? [];
+  Error.stackTraceLimit = limit;
   const own = /([^( ]*)code.operations\.js/.exec(frames[0] ?? "")?.[1];
   const outside = frames.find((frame) => own && /:\d+\)?$/.test(frame) && !frame.includes(own));
   // In a bundle, this package cannot be told from the program.
