@@ -21,9 +21,8 @@ static bool has_method(const struct backup_volume *path)
 	return false;
 }
 
-/* The directory of a batch job may be deleted when the job has ended. Another one in its place, such as a bare mount point,
- * must not displace its backups. */
-static bool is_deleted(struct backup *backup, const struct backup_volume *path, struct slice last_stamp)
+/* The directory of a batch job may be deleted when the job has ended. */
+static bool is_deleted(struct backup *backup, const struct backup_volume *path)
 {
 	Clusterd__Wire__VolumeFiles body = CLUSTERD__WIRE__VOLUME_FILES__INIT;
 	JSON_EACH (user, slice_of(path->users)) {
@@ -33,10 +32,9 @@ static bool is_deleted(struct backup *backup, const struct backup_volume *path, 
 	body.node = path->node_id;
 	body.action = VOLUME_ACTION(FIND_PATH);
 	body.host_path = BACKUP_FIELD(path->name);
-	if (body.node == 0 || backup_ask(backup, BACKUP_REQUEST(PREPARE_VOLUME, prepare_volume, &body), SLICE("")) != 0)
-		return false;
-	const char *stamp = backup_text(backup, json_get(backup->payload, "stamp"));
-	return !json_get_bool(backup->payload, "exists") || (stamp[0] != '\0' && !json_is(last_stamp, stamp));
+	return body.node != 0 &&
+	       backup_ask(backup, BACKUP_REQUEST(PREPARE_VOLUME, prepare_volume, &body), SLICE("")) == 0 &&
+	       !json_get_bool(backup->payload, "exists");
 }
 
 int backup_list_host_paths(struct backup *backup, struct backup_volume **ret_paths, size_t *ret_count)
@@ -55,8 +53,7 @@ int backup_list_host_paths(struct backup *backup, struct backup_volume **ret_pat
 	JSON_EACH (row, rows) {
 		bool is_tracked = json_kind(json_get(row, "stamp")) == JSON_STRING;
 		path->label = backup_format(backup, "the path %s on %s", path->name, path->node);
-		if (has_method(path) || (is_tracked && path->plan.method != BACKUP_SKIP &&
-		                         !is_deleted(backup, path, json_get(row, "last_stamp"))))
+		if (has_method(path) || (is_tracked && path->plan.method != BACKUP_SKIP && !is_deleted(backup, path)))
 			(*ret_paths)[(*ret_count)++] = *path;
 		path++;
 	}

@@ -44,6 +44,7 @@ class JobFiles(FileTest):
         ended = agent.directory / "allocations/ended"
         until(lambda: len(list(ended.iterdir())) == 3 and not list(ended.glob("*/work/early")))
         stop(agent)
+        self.assertIn(f"has the last copy of: files of the submitted jobs {job}", self.run_ok("copies"))
         self.join("agent", "--role", "agent").await_ready()
 
         results, token = self.root / "results", self.run_ok("token", "create", "user", "--role", "write").strip()

@@ -31,6 +31,13 @@ int catalog_backup_secrets(struct catalog *catalog, struct buffer *out)
 	return append_rows(catalog, statement, result, out);
 }
 
+int catalog_submitted_jobs(struct catalog *catalog, struct buffer *out)
+{
+	sqlite3_stmt *statement = NULL;
+	int result = statement_get(catalog, STATEMENT_SUBMITTED_JOBS, &statement);
+	return append_rows(catalog, statement, result, out);
+}
+
 int catalog_has_volumes(struct catalog *catalog)
 {
 	return STATEMENT_HAS_ROW(catalog, STATEMENT_HAS_VOLUMES, sql_number(true));

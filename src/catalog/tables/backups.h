@@ -73,9 +73,8 @@
 	"  AS user FROM place AS m GROUP BY m.path, m.node, m.name)" \
 	" SELECT json_group_array(json(path)) FROM (SELECT json_object('job', 'all-jobs', 'name', path, 'task', 0," \
 	"  'node', node, 'node_id', (SELECT max(id) FROM node WHERE name = user.node AND state = 'alive')," \
-	"  'stamp', (SELECT max(iif(h.job = '', '', h.stamp)) FROM " stamps " AS h" \
+	"  'stamp', (SELECT coalesce(max(iif(h.job = '', NULL, h.stamp)), max(h.stamp)) FROM " stamps " AS h" \
 	"   WHERE h.node = user.node AND h.path = user.path)," \
-	"  'last_stamp', (SELECT h.stamp FROM " stamps " AS h WHERE h.node = user.node AND h.path = user.path AND h.job = '')," \
 	"  'users', json_group_array(json(user))) AS path FROM user GROUP BY node, user.path ORDER BY node, user.path)"
 
 /* The rows of the key BACKUP_KEY_LIST, newest first. */
@@ -92,7 +91,15 @@
 	"  UNION ALL SELECT substr(key, length('reencrypted_ms.') + 1), CAST(value AS INTEGER) FROM meta" \
 	"  WHERE key GLOB 'reencrypted_ms.*') WHERE until >= (SELECT min(time_ms) FROM (" BACKUP_LIST_SQL ")) ORDER BY 1)"
 
+/* A JSON array with [NODE, JOBS] for each node on which tasks of submitted jobs have ended. */
+#define SUBMITTED_JOBS_SQL \
+	"SELECT json_group_array(json_array(node, jobs)) FROM (SELECT a.node, iif(min(j.id) = max(j.id), '', min(j.id) || ' to ')" \
+	" || max(j.id) AS jobs FROM process AS p CROSS JOIN job AS j USING (name, version) CROSS JOIN allocation AS a" \
+	" ON a.job = j.id WHERE p.kind = 'job' AND instr(p.source, 'program = {path: ') AND j.type = 'batch'" \
+	" AND a.finished_ms IS NOT NULL GROUP BY a.node)"
+
 #define BACKUP_STATEMENTS(X) \
+	X(STATEMENT_SUBMITTED_JOBS, SUBMITTED_JOBS_SQL) \
 	X(STATEMENT_BACKUP_SECRETS, BACKUP_SECRETS_SQL) \
 	X(STATEMENT_HAS_VOLUMES, "SELECT 1 FROM volume WHERE created = ?1 LIMIT 1") \
 	X(STATEMENT_BACKUP_VOLUMES, BACKUP_VOLUMES_SQL) \
@@ -105,6 +112,7 @@ int catalog_has_volumes(struct catalog *catalog); /* returns 1, 0 or an ERR_ cod
 /* Appends the result of BACKUP_VOLUMES_SQL for all volumes. */
 int catalog_backup_volumes(struct catalog *catalog, struct buffer *out);
 int catalog_backup_secrets(struct catalog *catalog, struct buffer *out); /* The same for BACKUP_SECRETS_SQL. */
+int catalog_submitted_jobs(struct catalog *catalog, struct buffer *out); /* The same for SUBMITTED_JOBS_SQL. */
 int catalog_backup_paths(struct catalog *catalog, struct buffer *out);   /* The same for BACKUP_PATHS_SQL. */
 
 #endif

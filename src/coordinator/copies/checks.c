@@ -4,9 +4,14 @@
 #include "base/json_reader.h"
 #include "base/json_writer.h"
 
-static bool is_item_of(const struct data_set *data, const struct member_facts *member)
+static bool is_only_on(const struct data_set *data, const struct member_facts *member)
 {
 	return data_has_single_copy(data) && data->count > 0 && data->copies[0].member == member;
+}
+
+static bool is_item_of(const struct data_set *data, const struct member_facts *member)
+{
+	return data->kind != DATA_JOB_FILES && is_only_on(data, member);
 }
 
 void inventory_write_items(const struct copy_inventory *inventory, const struct member_facts *member,
@@ -30,7 +35,7 @@ void inventory_write_items(const struct copy_inventory *inventory, const struct 
 static void take_item(struct data_set *data, long long check)
 {
 	struct data_copy *copy = &data->copies[0];
-	if (check == ITEM_NOT_LOCAL || (check != ITEM_PRESENT && data->is_optional))
+	if (check == ITEM_NOT_LOCAL || (check == ITEM_MISSING && data->is_optional))
 		data->count = 0;
 	copy->state = check == ITEM_PRESENT ? COPY_WHOLE : COPY_MISSING;
 	copy->has_data = check != ITEM_MISSING || data->kind != DATA_VOLUME;
@@ -64,6 +69,8 @@ void inventory_take_check(struct copy_inventory *inventory, struct member_facts 
 	for (struct data_set *data = inventory->first; data != NULL; data = data->next) {
 		if (is_item_of(data, member) && json_step(items, &item))
 			take_item(data, json_number(item));
+		else if (data->kind == DATA_JOB_FILES && is_only_on(data, member))
+			data->count = 0; /* The response says which of those jobs have left files. */
 	}
 	const char *jobs = json_keep(&inventory->arena, json_get(response, "job_files"));
 	if (jobs[0] != '\0')

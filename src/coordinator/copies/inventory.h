@@ -20,7 +20,7 @@ enum data_kind {
 	DATA_STORE,
 	DATA_VOLUME, /* This kind and the next three have a single copy. */
 	DATA_HOST_PATH,
-	DATA_JOB_FILES, /* Only a check finds these. */
+	DATA_JOB_FILES, /* Until its check, a node may have files of every submitted job that it has run. */
 	DATA_REPOSITORY,
 	DATA_CLUSTER_SECRET, /* Only a secret that a retained backup needs is listed. */
 	DATA_KIND_COUNT

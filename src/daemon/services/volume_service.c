@@ -191,10 +191,7 @@ static int check_start(struct errand *errand)
 static int find_path(struct errand *errand)
 {
 	struct json_writer json = {.out = &errand->data};
-	char stamp[HOST_PATH_STAMP_SIZE];
-	host_path_check(errand->path, "", stamp);
 	json_begin_object(&json, NULL);
-	json_write_string(&json, "stamp", stamp);
 	json_write_uint(&json, "node", errand->service->member);
 	json_write_bool(&json, "root", geteuid() == 0);
 	json_write_bool(&json, "exists", access(errand->path, F_OK) == 0 || errno == EACCES);

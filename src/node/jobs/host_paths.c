@@ -127,8 +127,10 @@ static void compare_row(void *context, const struct catalog_host_path *row)
 	struct comparison *comparison = context;
 	const struct catalog_host_path *reported = comparison->reported;
 	comparison->has_any = true;
+	/* A batch task starts in a directory that has been replaced, but only `host-path adopt` lets backups take that. */
 	comparison->has_equal |= slice_equal(row->job, reported->job) && row->task == reported->task &&
-	                         slice_equal(row->stamp, reported->stamp);
+	                         (slice_equal(row->stamp, reported->stamp) ||
+	                          (row->job.size == 0 && row->stamp.size != 0));
 }
 
 static bool is_news(const struct node *node, const struct catalog_host_path *row)
@@ -292,10 +294,9 @@ static void count_row(void *context, const struct catalog_host_path *row)
 		data = inventory_add_path(counting->inventory, DATA_HOST_PATH, row->path, row->node.data);
 		data->is_optional = true;
 	}
-	if (row->job.size != 0) {
+	if (row->job.size != 0 || data->is_optional)
 		data->stamp = arena_string(&counting->inventory->arena, row->stamp);
-		data->is_optional = false;
-	}
+	data->is_optional &= row->job.size == 0;
 }
 
 /* Returns the directory of the repository, or an empty slice if restic reaches it over a network or its name is secret. */

@@ -60,10 +60,14 @@ of a job wait db 2>/dev/null
 mkdir -m 777 results scratch archive
 job_file once "job once { exec = [\"true\"] writable = [\"$work/results\", \"$work/scratch\", \"$work/archive\"] }"
 of a job run jobs/once.flow --wait >/dev/null 2>&1 || fail "the batch job fails"
-rmdir scratch && mv archive unmounted-archive && mkdir archive
 of a host-path forget "$work/dumped" --node a || fail "cannot forget a path"
+rmdir scratch && mv archive unmounted-archive && mkdir -m 777 archive
+job_file again "job again { exec = [\"true\"] writable = [\"$work/archive\"] }"
+of a job run jobs/again.flow --wait >/dev/null 2>&1 || fail "a batch job does not start in a new directory"
+fails "a bare mount point displaces no backup of a batch job's path" "archive on a: it is not what its tasks have used" backup run
+of a host-path forget "$work/archive" --node a || fail "cannot forget a batch job's path"
 succeeds "the last copy of a forgotten path is kept" "a:$work/dumped is not in this backup" backup run
-same "the paths of ended jobs are saved, unless a batch job's is deleted or replaced" "$(backup list -o jsonl | grep -m 1 '"repository"' | grep -o '"volumes":[0-9]*')" '"volumes":7'
+same "the paths of ended jobs are saved, unless a batch job's is deleted" "$(backup list -o jsonl | grep -m 1 '"repository"' | grep -o '"volumes":[0-9]*')" '"volumes":7'
 job_file named "job named { exec = [\"true\"] writable = [\"$work/archive\"] backup = {\"$work/archive\": live} }"
 of a job run jobs/named.flow --wait >/dev/null 2>&1 || fail "the batch job with a method fails"
 mv archive unmounted-named && mkdir archive

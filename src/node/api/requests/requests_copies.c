@@ -20,12 +20,31 @@ static int add_secrets(struct node *node, struct copy_inventory *inventory)
 	return code;
 }
 
+/* A node of release 0.10 keeps no such files. */
+static int add_job_files(struct node *node, struct copy_inventory *inventory)
+{
+	struct buffer rows = BUFFER_EMPTY;
+	int code = catalog_submitted_jobs(node->catalog, &rows);
+	JSON_EACH (row, buffer_slice(&rows)) {
+		const struct member_facts *member = inventory_find_member(inventory,
+		                                                          (uint64_t)json_number(json_at(row, 0)));
+		if (member != NULL && member->presence != MEMBER_GONE &&
+		    (member->presence != MEMBER_LIVE || member->can_check))
+			inventory_add_path(inventory, DATA_JOB_FILES,
+			                   slice_of(json_keep(&inventory->arena, json_at(row, 1))), member->name);
+	}
+	buffer_finish(&rows);
+	return code;
+}
+
 int node_take_inventory(struct node *node, struct copy_inventory *inventory)
 {
 	copies_take_inventory(node, inventory);
 	int code = volume_stamps_add_to_inventory(node, inventory);
 	if (code == 0)
 		code = host_paths_add_to_inventory(node, inventory);
+	if (code == 0)
+		code = add_job_files(node, inventory);
 	return code != 0 ? code : add_secrets(node, inventory);
 }
 
