@@ -56,12 +56,3 @@ sdk_test(watches ${coordination}/run.sh test_watches.py)
 sdk_test(contact ${coordination}/contact.sh $<TARGET_FILE:slow_sync> forgotten_connections hung_disk)
 sdk_test(contact_long ${coordination}/contact.sh $<TARGET_FILE:slow_sync> cut_off frozen large_replies slow_leader)
 set_tests_properties(sdk/locks sdk/watches PROPERTIES COST 50)
-
-# speedups.sh builds the extension of the Python SDK as pip does. This target gives its source the project's warnings and linters.
-file(GLOB python_directories /usr/include/python3*)
-find_path(PYTHON_HEADERS Python.h PATHS ${python_directories} NO_DEFAULT_PATH)
-if(PYTHON_HEADERS AND NOT CMAKE_CROSSCOMPILING)
-  add_library(python_speedups OBJECT ${CMAKE_SOURCE_DIR}/sdk/python-speedups/clusterd_speedups.c)
-  target_link_libraries(python_speedups PRIVATE clusterd_flags)
-  target_include_directories(python_speedups SYSTEM PRIVATE ${PYTHON_HEADERS})
-endif()

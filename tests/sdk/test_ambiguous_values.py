@@ -1,4 +1,4 @@
-"""A signal or a request that fits several classes of a union equally gets a warning."""
+"""A signal or a request that fits several classes of a union equally is refused."""
 
 import dataclasses
 import enum
@@ -6,6 +6,7 @@ from typing import Dict, List, Literal, Optional, Union
 
 import pydantic
 import pytest
+from clusterd import differences
 from clusterd.testing import Simulation
 
 
@@ -48,28 +49,31 @@ class Closed(pydantic.BaseModel):
 Size, Rank = enum.Enum("Size", "SMALL"), enum.Enum("Rank", "FIRST")
 
 
-def log_of(hint, value, wait="signal"):
+def outcome_of(hint, value, wait="signal"):
     async def account(ctx):
-        await getattr(ctx, wait)("change", hint)
+        try:
+            await getattr(ctx, wait)("change", hint, timeout=1)
+        except TimeoutError:
+            return "skipped"
+        return "received"
 
     test = Simulation()
     test.signal("change", value)
     instance = test.start(account)
-    instance.result()
-    return instance.log
+    return instance.result(), instance.log
 
 
 @pytest.mark.parametrize("wait", ["signal", "request"])
 @pytest.mark.parametrize("hint, value, text", [
-    (Union[Deposit, Withdraw], Withdraw(30), "change fits Deposit and Withdraw equally, and was read as Deposit"),
+    (Union[Deposit, Withdraw], Withdraw(30), "change fits Deposit and Withdraw equally"),
     (Dict[str, Union[Deposit, Withdraw, None]], {"a": Withdraw(30)}, "change['a'] fits Deposit and Withdraw"),
     (Optional[Batch], {"changes": [{"cents": 30}]}, "change.changes[0] fits Credit and Debit"),
     (Union[Opened, Closed], {}, "fits Opened and Closed"),
     (Union[Size, Rank], Rank.FIRST, "fits Size and Rank"),
 ])
-def test_the_warning_names_the_alternatives_and_the_remedy(hint, value, text, wait):
-    log = log_of(hint, value, wait)
-    assert text in log and "give each class a Literal field" in log
+def test_the_refusal_names_the_alternatives_and_the_remedy(hint, value, text, wait):
+    result, log = outcome_of(hint, value, wait)
+    assert result == "skipped" and text in log and "give each class a Literal field" in log
 
 
 @pytest.mark.parametrize("hint, value", [
@@ -77,5 +81,21 @@ def test_the_warning_names_the_alternatives_and_the_remedy(hint, value, text, wa
     (Union[Opened, Closed], Closed()), (Optional[Deposit], Deposit(30)), (Union[Deposit, dict], Deposit(30)),
     (Union[int, float], 1), (Union[List[Deposit], List[Withdraw]], []),
 ])
-def test_a_value_that_fits_one_class_best_gets_no_warning(hint, value):
-    assert log_of(hint, value) == ""
+def test_a_value_that_fits_one_class_best_is_received(hint, value):
+    assert outcome_of(hint, value) == ("received", "")
+
+
+def test_a_function_that_has_received_the_first_class_replays(monkeypatch):
+    async def account(ctx):
+        change = await ctx.signal("change", Union[Deposit, Withdraw])
+        await ctx.signal("close")
+        return type(change).__name__
+
+    with Simulation() as simulation:
+        with monkeypatch.context() as earlier:
+            earlier.setattr(differences, "ambiguity", lambda *_: "")
+            instance = simulation.start(account)
+            instance.signal("change", Deposit(30))
+            simulation.advance(1)
+        instance.signal("close")
+        assert instance.result() == "Deposit"

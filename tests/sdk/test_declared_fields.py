@@ -125,19 +125,17 @@ if importlib.util.find_spec("sqlmodel"):
 
     KINDS, TABLES, METADATA = [*KINDS, Row], [*TABLES, Row], [*METADATA, sqlmodel.SQLModel.metadata]
 
-    def test_a_relationship_is_not_followed():
+    def test_a_loaded_relationship_is_refused():
         line = Line(price=decimal.Decimal("1.10"), row=Row(id=1))
         for way in WAYS:
-            got, said = way(line, Line)
-            assert (got.id, got.price, got.row) == (line.id, line.price, None)
-            assert "has loaded relationships that are not sent, so they will read as empty: row;" in said
+            assert "is a row of Line with loaded relationships, which would be lost: row;" in str(way(line, Line)[0])
 
-    def test_only_a_relationship_that_holds_rows_is_reported(session):
+    def test_only_a_relationship_that_holds_rows_is_refused(session):
         session.add_all([Row(id=1, lines=[Line()]), Row(id=2)])
         session.commit()
         full, empty = session.get(Row, 1), session.get(Row, 2)
         assert empty.lines == [] and {way(row, Row)[1] for way in WAYS for row in (full, empty)} == {""}
-        assert len(full.lines) == 1 and all("read as empty: lines;" in way([full], List[Row])[1] for way in WAYS)
+        assert len(full.lines) == 1 and all("lost: lines;" in str(way([full], List[Row])[0]) for way in WAYS)
 
 if importlib.util.find_spec("attrs"):
     import attrs
@@ -221,6 +219,12 @@ def session():
         yield opened
 
 
+@pytest.fixture
+def earlier_sender(monkeypatch):
+    """Sends incomplete rows, as release 0.10 did and as its functions still do in a replay."""
+    monkeypatch.setattr(clusterd.roundtrip, "_refuses_rows", lambda: False)
+
+
 def committed(session, row):
     session.add(row)
     session.commit()
@@ -241,6 +245,7 @@ def test_a_committed_row_is_loaded(session, kind, way):
 
 @pytest.mark.parametrize("way", WAYS)
 @pytest.mark.parametrize("kind", [*TABLES, Model])
+@pytest.mark.usefixtures("earlier_sender")
 def test_an_unreadable_field_never_gets_its_default(session, kind, way):
     row = kind(id=7, cents=1200)
     if kind is Model:
@@ -253,7 +258,7 @@ def test_an_unreadable_field_never_gets_its_default(session, kind, way):
     if dataclasses.is_dataclass(kind) and way is not as_run:
         assert f"the field cents of {kind.__name__} cannot be read" in str(got)
         return
-    assert got.id == 7 and "cannot be read" in said and "cents" in said
+    assert got.id == 7 and "cents" in said
     with pytest.raises(Exception, match="cents"):
         got.cents
     got.cents = 5
@@ -270,6 +275,7 @@ def without_cents(session, kind, option="defer"):
 @pytest.mark.parametrize("way", WAYS)
 @pytest.mark.parametrize("kind", TABLES)
 @pytest.mark.parametrize("option", ["defer", "load_only"])
+@pytest.mark.usefixtures("earlier_sender")
 def test_a_column_that_a_query_left_out_is_not_loaded(session, kind, way, option):
     row = without_cents(session, kind, option)
     got, said = way(row, kind)
@@ -283,8 +289,42 @@ def test_a_column_that_a_query_left_out_is_not_loaded(session, kind, way, option
         got.cents
 
 
+@pytest.mark.parametrize("way", WAYS)
+@pytest.mark.parametrize("kind", TABLES)
+@pytest.mark.parametrize("option", ["defer", "load_only", "closed session"])
+def test_a_row_that_lacks_a_column_is_refused(session, kind, way, option):
+    row = without_cents(session, kind, option)
+    if option == "closed session":
+        session.refresh(row, ["id", "cents", "due"])
+        session.expire(row, ["cents"])
+        session.expunge(row)
+    refusal = str(way([row], List[kind])[0])
+    assert f"is a row of {kind.__name__} without the columns " in refusal and "cents" in refusal
+    assert "cents" not in vars(row)
+
+
+@pytest.mark.parametrize("kind", TABLES)
+def test_a_function_that_has_sent_an_incomplete_row_replays(session, kind, monkeypatch):
+    async def workflow(ctx) -> int:
+        first = await ctx.call(count, row)
+        return first + await ctx.signal("more", int)
+
+    def count(given: dict) -> int:
+        return len(given)
+
+    row = without_cents(session, kind)
+    with Simulation() as simulation:
+        with monkeypatch.context() as earlier:
+            earlier.setattr(clusterd.roundtrip, "_refuses_rows", lambda: False)
+            instance = simulation.start(workflow)
+            simulation.advance(1)
+        instance.signal("more", 5)
+        assert instance.result() == 8
+
+
 @pytest.mark.parametrize("kind", TABLES)
 @pytest.mark.parametrize("step", ["none", "commit", "commit and change"][:1 if sqlalchemy.__version__ < "2" else 3])
+@pytest.mark.usefixtures("earlier_sender")
 def test_the_other_columns_of_such_a_row_are_sent(session, kind, step):
     row = without_cents(session, kind)
     row.state = State.PAID
@@ -307,6 +347,7 @@ if hasattr(orm, "MappedAsDataclass"):
         (orm.undefer(Lazy.due), True), (orm.defer(Lazy.due), True),
         (orm.defer(Lazy.cents), False), (orm.load_only(Lazy.due), False), (orm.Load(Lazy).defer("*"), False),
     ])
+    @pytest.mark.usefixtures("earlier_sender")
     def test_a_deferred_column_of_a_dataclass_is_sent_unless_its_query_left_it_out(session, option, is_sent):
         committed(session, Lazy(id=7, cents=1200))
         session.expunge_all()
@@ -344,6 +385,7 @@ def received(value, hint):
 
 
 @pytest.mark.parametrize("kind", TABLES)
+@pytest.mark.usefixtures("earlier_sender")
 def test_no_receiver_gets_a_default_for_a_column_that_was_left_out(session, kind):
     row = without_cents(session, kind)
     for hint in [each for each in KINDS if dataclasses.is_dataclass(each)] + [Pair]:
@@ -365,6 +407,7 @@ COPIES = [
 
 @pytest.mark.parametrize("kind", TABLES)
 @pytest.mark.parametrize("hint", [Any, dict, Dict[str, Any], Dict[str, object], Optional[dict], Bag])
+@pytest.mark.usefixtures("earlier_sender")
 def test_a_row_without_its_type_keeps_its_list_when_it_is_copied_and_passed_on(session, kind, hint):
     row = without_cents(session, kind)
     plain = received({"row": row}, Bag).row if hint is Bag else received(row, hint)
@@ -423,6 +466,7 @@ class Shelf(pydantic.BaseModel):
 
 
 @pytest.mark.parametrize("kind", TABLES)
+@pytest.mark.usefixtures("earlier_sender")
 def test_the_list_of_unreadable_fields_holds_after_another_language_has_passed_the_row_on(session, kind):
     data = json.loads(encode(to_checked_json(without_cents(session, kind), Any, "the row")))
     for got in from_json(data, Model), from_json({"rows": [data]}, Shelf).rows[0]:
@@ -435,10 +479,11 @@ def test_the_list_of_unreadable_fields_holds_after_another_language_has_passed_t
 def test_a_model_does_not_load_the_column_of_a_dataclass_inside_it(session, kind):
     row = without_cents(session, kind)
     for way in WAYS:
-        assert "is a dataclass inside a model" in str(way(Bag(row=[row]), Bag)[0]) and "cents" not in vars(row)
+        assert "without the columns cents" in str(way(Bag(row=[row]), Bag)[0]) and "cents" not in vars(row)
 
 
 @pytest.mark.parametrize("kind", [kind for kind in TABLES if dataclasses.is_dataclass(kind)])
+@pytest.mark.usefixtures("earlier_sender")
 def test_both_ends_report_a_signal_that_lacks_a_column_of_its_type(session, kind, caplog):
     row = without_cents(session, kind)
     to_checked_message(row, "the signal")

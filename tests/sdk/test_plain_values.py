@@ -12,6 +12,7 @@ from typing import Any, Dict, List, Optional
 
 import clusterd
 import pytest
+from clusterd.json_text import PlainText
 from clusterd.testing import Node
 from released_sdk import fate, import_release, record
 from support import until
@@ -33,6 +34,7 @@ class Row:
 
 
 PLAIN = [None, True, 0, -7, 2 ** 70, 1.5, -0.0, 1e300, "", "é😀", 'a"]}', "[{", "\\", "\\u0000", "$python", " \t "]
+PLAIN += [1e-4, 9.9e-5, 9999999999999998.0, 1e16, "\x1f\x7f\u2028"]  # Encoders may differ in these.
 OTHERS = [
     float("nan"), float("inf"), "\0", "\ud800", 10 ** 5000, (1,), {1}, b"a", Level.LOW, Name("a"), Row(), object(),
     datetime.date(2030, 1, 1), collections.OrderedDict(a=1), {1: 2}, {None: 1}, {Name("a"): 1}, {"\0": 1},
@@ -89,6 +91,7 @@ def test_what_the_release_has_recorded_is_decoded_as_before(released):
             assert fate(clusterd, action) == fate(released, action), seed
         for copy in fate(clusterd, lambda sdk: record(sdk, value)[1]._kept)[0]:
             copies += 1
+            copy = copy.read() if type(copy) is PlainText else copy
             assert repr(copy) == repr(released.values.from_tagged(json.loads(text), {})), seed
     assert copies > 0
 
@@ -111,11 +114,11 @@ def test_each_start_of_many_has_the_arguments_that_were_yielded():
 @pytest.mark.parametrize("cache", [0, 100])
 def test_a_function_gets_its_own_copy_of_a_result_and_a_replay_gets_the_same(cache, monkeypatch):
     entries, shared = [], {"rows": [[1]] * 2}
-    add_kept = clusterd.activations._add_kept
+    has_kept = clusterd.activations._has_kept
 
     def watch(execution, outcomes):
         entries.extend(map(set, outcomes or ()))
-        return add_kept(execution, outcomes)
+        return has_kept(execution, outcomes)
 
     async def main(ctx):
         got = await ctx.run("read", lambda: shared)
@@ -123,7 +126,7 @@ def test_a_function_gets_its_own_copy_of_a_result_and_a_replay_gets_the_same(cac
         day = await ctx.run("day", lambda: [datetime.date(2030, 1, 1)])
         return [got, day[0].year, len(await ctx.run("set", lambda: {1}))]
 
-    monkeypatch.setattr(clusterd.activations, "_add_kept", watch)
+    monkeypatch.setattr(clusterd.activations, "_has_kept", watch)
     monkeypatch.setattr(clusterd.activations, "INLINE_SECONDS", 30)
     with Node() as node:
         worker = clusterd.Worker(node.client, cache=cache)

@@ -66,10 +66,13 @@ def prepare_run(execution: Execution, operation: Operation[Any], call: Call) -> 
 
 
 def _encode_result(execution: Execution, operation: Operation[Any], kept: list[Any], value: Any) -> bytes:
-    """Adds a copy of the value to `kept` if it can, which spares the cluster and this worker the outcome's JSON."""
+    """Adds the value's text or a copy to `kept` if it can, which spares the cluster the outcome's JSON."""
     if operation.hint is Any and type(value) in NUMBERS:
         return encode(value)
-    if operation.hint is Any and (encoded := encode_plain(value) or encode_tagged(value, execution.definition.scope)):
+    if operation.hint is Any and (text := encode_plain(value)):
+        kept.append(text)
+        return text
+    if operation.hint is Any and (encoded := encode_tagged(value, execution.definition.scope)):
         kept.append(encoded[1])
         return encoded[0]
 
@@ -82,13 +85,11 @@ def _encode_result(execution: Execution, operation: Operation[Any], kept: list[A
     return encode_value(to_checked_result(value, operation.hint))
 
 
-def _add_kept(execution: Execution, outcomes: list[Any] | None) -> bool:
-    """Puts the results that the worker has kept into their outcomes. Returns whether the outcomes are then complete."""
+def _has_kept(execution: Execution, outcomes: list[Any] | None) -> bool:
+    """Whether the execution has each result that the outcomes leave out."""
     for outcome in outcomes or ():
-        if "kept" in outcome and outcome["seq"] > execution.seq:
-            if outcome["ref"] not in execution.kept:
-                return False
-            outcome.update(value=execution.kept[outcome["ref"]], is_plain=True)
+        if "kept" in outcome and outcome["seq"] > execution.seq and outcome["ref"] not in execution.kept:
+            return False
     return outcomes is not None
 
 
@@ -159,7 +160,7 @@ class Workflows:
             elif has_encoded(activation):
                 await self._runner.decode(activation)
             if execution and token and execution.token == token:
-                if not _add_kept(execution, outcomes):
+                if not _has_kept(execution, outcomes):
                     entries = (await self._journal(assignment, after))[0]
                     outcomes = [each for each in entries if each["type"] != "operation"]
                 if is_delayed(outcomes, execution.seq):

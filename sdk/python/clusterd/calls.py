@@ -32,6 +32,7 @@ from .errors import (
     describe, leaves, storable,
 )
 from .json_text import INLINE_BYTES, VALUE_BYTES, encode
+from .limits import enforcing
 from .logs import Log, Outbox, Public, current_log, log, step_logger
 from .middleware import around_step
 from .pauses import Pauses
@@ -77,7 +78,7 @@ class Call:
     _chunks = Output(None)
     # Only a run has these:
     _run: Operation[Any] | None = None
-    _kept: list[Any]  # A copy of its result, if the encoder has made one.
+    _kept: list[Any]  # The text or a copy of its result, if the encoder has given one.
     _began_at = math.inf  # On the monotonic clock.
 
     def __init__(self, assignment: Mapping[str, Any], client: Client | None, output: Log | None = None) -> None:
@@ -252,7 +253,7 @@ def encode_process_result(output: Any) -> bytes:
 
 def prepare_step(definition: Definition, call: Call) -> tuple[Callable[[], Any], Callable[[Any], bytes]]:
     """Returns the function with its arguments and middleware, and the function that encodes its result."""
-    arguments = definition.decode(data := call._assignment["input"])
+    arguments = enforcing(definition.decode, data := call._assignment["input"])
     if not (definition.takes_json or ATOMS.issuperset(map(type, data.values())) or is_plain(arguments)):
         if renamed := lost_argument(data, arguments):
             call.log.warn(renamed)

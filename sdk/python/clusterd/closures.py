@@ -10,12 +10,12 @@ from __future__ import annotations
 import contextlib
 import dis
 import functools
-import inspect
 import sys
 import types
 from copy import copy as shallow_copy
 from typing import Any, Callable, Iterator
 
+from .annotations import ANNOTATIONS, signature_of
 from .logs import warn
 from .middleware import Middleware
 from .records import ATOMS
@@ -129,7 +129,7 @@ class Copies(Middleware):
     def _name_of(self, label: int | str) -> int | str:
         with contextlib.suppress(TypeError, ValueError, IndexError):
             function: Any = self.function
-            return label if isinstance(label, str) else list(inspect.signature(function.func).parameters)[label]
+            return label if isinstance(label, str) else list(signature_of(function.func).parameters)[label]
         return int(label) + 1
 
 
@@ -176,7 +176,8 @@ class Capture:
         copy.__defaults__ = value.__defaults__ and tuple(map(self._copy, value.__defaults__))
         if value.__kwdefaults__:
             copy.__kwdefaults__ = {name: self._copy(each) for name, each in value.__kwdefaults__.items()}
-        copy.__qualname__, copy.__annotations__, copy.__dict__ = value.__qualname__, value.__annotations__, vars(value)
+        copy.__qualname__, copy.__dict__ = value.__qualname__, vars(value)
+        setattr(copy, ANNOTATIONS, getattr(value, ANNOTATIONS))
         return copy
 
     def _copy_cell(self, cell: Any) -> Any:

@@ -6,9 +6,10 @@ the same, and reports what its present types would lose.
 
 from __future__ import annotations
 
+import functools
 from typing import TYPE_CHECKING, Any, Callable, Sequence
 
-from . import defaults, differences, verdicts
+from . import defaults, differences, limits, verdicts
 from .comparison import Entry, records_with_data, renamed_field
 from .errors import Blocked
 from .records import is_plain
@@ -26,9 +27,14 @@ def convert(
 ) -> Any:
     """`hints` is None for data without an annotation, and `source` for the arguments. See is_json_type."""
     record = None if hints is None else execution.first_deliveries.pop(execution.source, None)
+    if not is_json and hints is not None:
+        decode = functools.partial(_with_limits, decode, execution.seq <= execution.after)
     value = _decode_again(execution, data, decode, hints or (), record) if record else decode(data)
     if is_json or (hints is None and not execution.has_journal):  # It has no fields, or is new.
         return value
+    if source and source.op == "signal" and not record and execution.may_record_defaults():
+        if unclear := differences.ambiguity(data, value, source.hint, f"the signal {source.name}".rstrip()):
+            raise TypeError(unclear)
     matches, declared = records_with_data(data, value), [source.hint] if source else hints or ()
     misread = "" if hints is None else differences.lost_in_union(matches, declared)
     if hints is not None and not record and execution.may_record_defaults():
@@ -54,6 +60,16 @@ def convert(
     elif ignored := differences.ignored_member(matches):  # The sender may have used a wrong name.
         _note(execution, ignored, fails=False)
     return value
+
+
+def _with_limits(decode: Callable[[Any], Any], was_accepted: bool, data: Any) -> Any:
+    """Limits may choose the alternative of a union, but refuse nothing that the function has already received."""
+    try:
+        return limits.enforcing(decode, data)
+    except TypeError:
+        if not was_accepted:
+            raise
+    return decode(data)
 
 
 def note_misfit(execution: Execution, text: str) -> None:

@@ -19,6 +19,7 @@ import weakref
 from typing import TYPE_CHECKING, Any, Callable, Mapping, NamedTuple, Protocol, Sequence, TypeVar
 
 from . import values
+from .annotations import hints_of, signature_of
 from .converters import converter_for
 from .directories import Directory
 from .files import File, is_file_mode
@@ -28,6 +29,7 @@ from .middleware import Middleware
 from .records import is_model
 from .roundtrip import always, to_checked_json
 from .values import from_json, to_json
+from .verdicts import all_hints
 
 Arguments = Mapping[str, Any]
 
@@ -93,9 +95,10 @@ class Definition:
         self.from_tagged = functools.partial(values.from_tagged, scope=self.scope)
         self.settings = {key: value for key, value in (settings or {}).items() if value is not None}
         try:
-            found = list(inspect.signature(function).parameters.values())
+            found = list(signature_of(function).parameters.values())
         except ValueError:  # A built-in function.
             found = [Parameter("arguments", Parameter.VAR_KEYWORD)]
+        self._context = found[0].name if kind == "workflow" and found else ""
         if kind == "workflow":
             if not inspect.iscoroutinefunction(function) or not found:
                 raise TypeError(f"the workflow {name} must be an async function whose first parameter is the context")
@@ -124,7 +127,7 @@ class Definition:
     @functools.cached_property
     def hints(self) -> dict[str, Any]:
         """Evaluated late, so that an annotation may name a class further down in the module."""
-        hints = {} if self.kind == "process" else values.hints_of(self.function)
+        hints = {} if self.kind == "process" else hints_of(self.function, self._context)
         for each in self.parameters:
             if each.default is None and each.name in hints:
                 hints[each.name] = typing.Optional[hints[each.name]]
@@ -134,6 +137,10 @@ class Definition:
     def result(self) -> Any:
         """The type into which a caller decodes the result."""
         return self.hints.get("return", Any)
+
+    @functools.cached_property
+    def has_result_limits(self) -> bool:
+        return typing.Annotated in map(typing.get_origin, all_hints([self.result]))
 
     @functools.cached_property
     def takes_json(self) -> bool:

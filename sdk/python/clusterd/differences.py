@@ -392,7 +392,7 @@ def ambiguity(data: Any, value: Any, hint: Any, where: str) -> str:
                 if _fit(data, values.from_json(data, choice)) == _fit(data, value):
                     rivals.append(origin.__name__)
     if rivals:
-        return (f"{where} fits {kind.__name__} and {' and '.join(rivals)} equally, and was read as {kind.__name__}; "
+        return (f"{where} fits {kind.__name__} and {' and '.join(rivals)} equally; "
                 "give each class a Literal field that tells them apart, or use a signal name for each")
     if type(data) not in (list, dict):
         return ""

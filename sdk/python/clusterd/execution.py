@@ -16,7 +16,7 @@ import hashlib
 import weakref
 from typing import Any, Callable, Iterator, Mapping, NamedTuple, Sequence
 
-from . import decoding, defaults, differences, failures, mistakes, retrying
+from . import decoding, defaults, failures, mistakes, retrying
 from .asyncio_private import running_loop
 from .calls import running_call
 from .cancellation import Cancellation
@@ -25,7 +25,8 @@ from .comparison import Comparison, dropped_member
 from .context import Context
 from .definitions import Definition
 from .errors import Blocked, NondeterminismError, describe, storable
-from .json_text import encode, encode_value
+from .json_text import PlainText, encode, encode_value
+from .limits import enforcing
 from .logs import Log, current_log
 from .loop import Loop, Task, handling, nondeterminism, note_handling
 from .messages import checked_message
@@ -39,7 +40,7 @@ from .roundtrip import to_checked_json
 from .settings import InitialDecimals
 from .streams import Written
 from .transport import milliseconds
-from .values import is_json_type
+from .values import from_json, is_json_type
 from .watchdog import Interrupted, Watch
 
 Entry = Mapping[str, Any]
@@ -194,8 +195,8 @@ class Execution:
         if outcome["time_ms"] > self.time_ms:
             self.time_ms = outcome["time_ms"]
         self.source = str(ref) if "ref" in outcome else outcome["type"]
-        if self.kept:
-            self.kept.pop(ref, None)
+        if self.kept and (kept := self.kept.pop(ref, self)) is not self and "kept" in outcome:
+            outcome = {**outcome, "value": kept.read() if type(kept) is PlainText else kept, "is_plain": True}
         self._started_ms = self._started_ms or self.time_ms
         self.loop.seconds = (self.time_ms - self._started_ms) / 1000
         if outcome["type"] == "cancel" and self.cancelled:
@@ -381,6 +382,8 @@ class Execution:
         name, hint = self.definition.name, self.definition.hints.get("return", Any)
         try:
             value = to_checked_json(result, hint, "the result", lambda: hint not in (Any, type(None)))
+            if self.definition.has_result_limits:
+                enforcing(from_json, value, hint, "the result")
             return value, encode_value(value)
         except (TypeError, ValueError, RecursionError) as error:
             raise TypeError(f"the result of {name} cannot be stored: {error}") from None
@@ -465,9 +468,6 @@ class Execution:
                 if isinstance(operation, Wait):
                     if not is_json_type(operation.hint) and (lost := dropped_member(data, value)):
                         self.warn(f"the signal {name}{lost} is not a field of its type, and was dropped")
-                    unclear = differences.ambiguity(data, value, operation.hint, f"the signal {name}")
-                    if unclear and self.is_new_warning(unclear):  # A replay warns too, because the union may be new.
-                        self.log.write(f"warning: {unclear}")
                     self.taken[operation.ref], operation.observed = operation, operation.listeners > 0
                     operation.request = outcome.get("request")
                     operation.is_flag = data is None and not operation.replies

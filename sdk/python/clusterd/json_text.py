@@ -8,7 +8,7 @@ import json
 from typing import Any
 
 from . import marks
-from .records import plain_copy
+from .records import is_plain, is_plain_within
 from .values import to_json
 
 INLINE_BYTES = (8 << 20) + 1024  # The largest value_max, and the command around the value.
@@ -19,43 +19,39 @@ _encoder = json.JSONEncoder(allow_nan=False, ensure_ascii=False, separators=(","
 _plain_encoder = json.JSONEncoder(allow_nan=False, ensure_ascii=False, separators=(",", ":"), check_circular=False)
 _AS_BRACKETS = bytes.maketrans(b"{}", b"[]")
 _NOT_STRUCTURE = bytes(set(range(256)).difference(b'[]{}"'))
+FIXED_FLOATS = 1e-4, 1e16  # `json` writes other floats with an exponent, and in another way than msgspec.
 
-try:  # Its functions give None for a value that is not plain, or that a node would refuse.
-    speedups: Any = importlib.import_module("clusterd_speedups")
+try:
+    msgspec: Any = importlib.import_module("msgspec.json")
 except ModuleNotFoundError:
-    speedups = None
+    msgspec = None
+
+
+class PlainText(bytes):
+    """The JSON of a plain value. The garbage collector does not traverse it, as it would a copy of the value."""
+
+    def read(self) -> Any:
+        return msgspec.decode(self) if msgspec else json.loads(self.decode())
 
 
 def encode(value: Any) -> bytes:
     if type(value) is int:  # The encoder takes several times as long to set itself up.
         return b"%d" % value
-    return speedups and speedups.encode(value, VALUE_DEPTH, VALUE_BYTES) or _encode(value)
-
-
-def _encode(value: Any) -> bytes:
     return (marks.write(value, _encoder.encode) if marks.Marked.exists else _encoder.encode(value)).encode()
 
 
 def encode_value(value: Any) -> bytes:
     """Also refuses what would make a node refuse the whole request that carries the value."""
-    text: bytes = speedups and speedups.encode(value, VALUE_DEPTH, VALUE_BYTES)
-    if text:
-        return text
-    text = _sendable(b"%d" % value if type(value) is int else _encode(value))
-    if len(text) > 2 * VALUE_DEPTH and _is_too_deep(text):
-        raise ValueError(f"it is nested more than {VALUE_DEPTH} levels deep")
-    return text
+    return _sendable(encode(value))
 
 
-def encode_plain(value: Any) -> tuple[bytes, Any] | None:
-    """Returns the same JSON and a copy of the value, or None unless it needs no conversion and a node accepts it."""
-    encoded: tuple[bytes, Any] | None = speedups and speedups.encode_and_copy(value, VALUE_DEPTH, VALUE_BYTES)
-    if encoded:
-        return encoded
+def encode_plain(value: Any) -> PlainText | None:
+    """Returns the same JSON, or None unless the value needs no conversion and a node accepts it."""
     try:
-        copy = plain_copy(value, VALUE_DEPTH)
-        return _sendable(_plain_encoder.encode(copy).encode()), copy
-    except (TypeError, ValueError):
+        if msgspec and is_plain_within(value, FIXED_FLOATS):
+            return PlainText(_sendable(msgspec.encode(value)))
+        return PlainText(_sendable(_plain_encoder.encode(value).encode())) if is_plain(value) else None
+    except (ValueError, RecursionError):
         return None
 
 
@@ -64,6 +60,8 @@ def _sendable(text: bytes) -> bytes:
         raise ValueError(f"it has {len(text)} bytes, but the limit is 64 MiB; use a file")
     if b"\\" in text and b"\\u0000" in text and b"\\u0000" in text.replace(b"\\\\", b""):
         raise ValueError("text cannot contain the character NUL; use bytes")
+    if len(text) > 2 * VALUE_DEPTH and _is_too_deep(text):
+        raise ValueError(f"it is nested more than {VALUE_DEPTH} levels deep")
     return text
 
 

@@ -199,6 +199,11 @@ async def _close(generator: Any) -> None:
 
 
 class Owner(Protocol):
+    ended: bool
+
+    def changed(self, name: str) -> bool:
+        ...
+
     def note_request(self, writes: bool) -> None:
         ...
 

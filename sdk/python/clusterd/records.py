@@ -11,8 +11,8 @@ import contextvars
 import dataclasses
 import functools
 import inspect
-import itertools
 import json
+import math
 import operator
 import sys
 import typing
@@ -35,10 +35,15 @@ CLOCK_TYPES = ("FutureDate", "FutureDatetime", "PastDate", "PastDatetime")
 
 def is_plain(value: Any, finite: bool = False) -> bool:
     """Whether it is made of JSON's own types alone. With `finite`, inf and nan do not count as such."""
-    return _are_plain((value,), finite)
+    return _are_plain((value,), (0.0, math.inf) if finite else None)
 
 
-def _are_plain(items: Iterable[Any], finite: bool) -> bool:
+def is_plain_within(value: Any, floats: tuple[float, float]) -> bool:
+    """The same if the size of each float except 0 is in this half-open range."""
+    return _are_plain((value,), floats)
+
+
+def _are_plain(items: Iterable[Any], floats: tuple[float, float] | None) -> bool:
     """It visits every part of a large value, so it makes a call only for a container."""
     for item in items:
         kind = type(item)
@@ -48,41 +53,17 @@ def _are_plain(items: Iterable[Any], finite: bool) -> bool:
             for key in item:
                 if type(key) is not str:
                     return False
-            if TAG in item or not _are_plain(item.values(), finite):
+            if TAG in item or not _are_plain(item.values(), floats):
                 return False
         elif kind is list:
-            if not _are_plain(item, finite):
+            if not _are_plain(item, floats):
                 return False
         elif kind is float:
-            if finite and item - item:  # The difference is nan for inf and nan.
+            if floats and item and not floats[0] <= abs(item) < floats[1]:
                 return False
         elif kind is not bool and item is not None:
             return False
     return True
-
-
-def plain_copy(value: Any, levels: int) -> Any:
-    """Gives what decoding the JSON of a plain value would give, and checks in the same visit that it is plain.
-
-    Raises TypeError for any other value, and if it has more levels of lists and dictionaries.
-    """
-    kind = type(value)
-    if kind is dict and levels and TAG not in value:
-        copy = value.copy()
-        for key, item in value.items():
-            if type(key) is not str:
-                raise TypeError
-            if type(item) not in ATOMS:
-                copy[key] = plain_copy(item, levels - 1)
-        return copy
-    if kind is list and levels:
-        for item in value:
-            if type(item) not in ATOMS:
-                return list(map(plain_copy, value, itertools.repeat(levels - 1)))
-        return value.copy()
-    if kind not in ATOMS:
-        raise TypeError
-    return value
 
 
 @functools.lru_cache(maxsize=1024)
@@ -317,6 +298,10 @@ def _has_descriptor(kind: type, name: str) -> bool:
 
 class LeftOutError(Error):
     """Stands for the value of a column that the program chose not to load."""
+
+
+def is_row(record: Any) -> bool:
+    return "_sa_instance_state" in getattr(record, "__dict__", {})
 
 
 def _left_out_columns(record: Any) -> Collection[str]:

@@ -16,9 +16,11 @@ import operator
 import typing
 from typing import Any, Callable, Iterator, Mapping, NamedTuple
 
-from . import marks, plans, records, scalars, values
+from . import limits, marks, plans, records, scalars, values
+from .asyncio_private import running_loop
 from .converters import converter_for
 from .logs import warn
+from .loop import Loop
 from .records import ATOMS, Path, generic_parts, is_plain, is_record, is_secret
 from .values import EXACT, TAGGED, from_json, from_tagged, to_json
 
@@ -28,6 +30,7 @@ UNCHANGING = (str, int, float, bool, Any)  # Plain JSON with such an annotation 
 EXACT_ATOMS = ATOMS - {float}  # Each of their values has a JSON form.
 WARNINGS_PER_MESSAGE = 5
 ADVICE = "load them if the receiver stores the row; Model(**fields), or an older worker, gives them their defaults"
+ROW_ADVICE = "send its key, or a model of the fields that you need"
 CONTAINERS = (list, tuple, set, frozenset, collections.abc.Mapping)
 
 _severity = operator.attrgetter("loses_data", "loses_precision")
@@ -56,18 +59,25 @@ def always() -> bool:
 def load_fields(value: Any, where: str, warning: Callable[[str], None]) -> bool:
     """Reads the declared fields of all records in a value. Warns and returns False if a part will not be sent.
 
-    Raises TypeError if encoding the value would load a column that a query has left out.
+    Raises TypeError if that is a column or a loaded relationship of an ORM's row.
     """
     try:
-        unreadable = list(_unreadable(value, (), False))
+        unreadable = list(_unreadable(value, ()))
     except RecursionError:
         why = "as a mapped dataclass does through a relationship that leads back to it"
         raise _CycleError(f"{where} contains itself, {why}; send a model without that field") from None
-    if refused := next((found for found in unreadable if found.loses_data), None):
+    refused = next((found for found in unreadable if found.loses_data), None)
+    if refused and _refuses_rows():
         raise TypeError(refused.describe(where))
     for found in unreadable[:WARNINGS_PER_MESSAGE]:
         warning(found.describe(where))
     return not unreadable
+
+
+def _refuses_rows() -> bool:
+    """Release 0.10 sent incomplete rows, and the functions that have done so must replay."""
+    loop = running_loop()
+    return not isinstance(loop, Loop) or (not loop.owner.ended and loop.owner.changed("clusterd:refused-row"))
 
 
 def with_unreadable_listed(value: Any, where: str) -> Any:
@@ -75,7 +85,7 @@ def with_unreadable_listed(value: Any, where: str) -> Any:
     return value if load_fields(value, where, warn) else marks.mark(value, to_json(value), marks_unset=False)
 
 
-def _unreadable(value: Any, path: Path, in_model: bool) -> Iterator[Difference]:
+def _unreadable(value: Any, path: Path) -> Iterator[Difference]:
     if converter_for(type(value)):
         return
     if not is_record(value):
@@ -83,23 +93,22 @@ def _unreadable(value: Any, path: Path, in_model: bool) -> Iterator[Difference]:
             yield Difference(path, f" lacks fields that its sender could not read: {', '.join(names)}; {ADVICE}", False)
         for position, part in records.parts_of(value).items():
             if type(part) not in ATOMS and not is_plain(part):
-                yield from _unreadable(part, (*path, [position]), in_model)
+                yield from _unreadable(part, (*path, [position]))
         return
     found, errors = records.read_fields(value)
-    is_model = records.is_model(type(value))
-    left_out = [name for name, error in errors.items() if isinstance(error, records.LeftOutError)]
-    if left_out and in_model and not is_model:
-        text = " is a dataclass inside a model, so pydantic would load and send the columns that its query has left out"
-        yield Difference(path, f"{text}: {', '.join(left_out)}; select them, or send the row outside the model", True)
-    elif errors and (names := records.unreadable_fields(value)):
-        text = f" has fields that cannot be read, so they are not sent: {', '.join(names)}"
-        yield Difference(path, f"{text} ({type(errors[names[0]]).__name__}); {ADVICE}", False)
+    kind = type(value).__name__
+    if errors and (names := records.unreadable_fields(value)):
+        text = f"{', '.join(names)} ({type(errors[names[0]]).__name__})"
+        if records.is_row(value):
+            yield Difference(path, f" is a row of {kind} without the columns {text}; load them, or {ROW_ADVICE}", True)
+        else:
+            yield Difference(path, f" has fields that cannot be read, so they are not sent: {text}; {ADVICE}", False)
     if names := records.loaded_relationships(value, found):
-        text = f" has loaded relationships that are not sent, so they will read as empty: {', '.join(names)}"
-        yield Difference(path, f"{text}; send those rows beside it, or use a model that has them as fields", False)
+        text = f" is a row of {kind} with loaded relationships, which would be lost: {', '.join(names)}"
+        yield Difference(path, f"{text}; {ROW_ADVICE}", True)
     for name, part in found.items():
         if type(part) not in ATOMS and not is_plain(part) and name not in records.excluded_fields(type(value)):
-            yield from _unreadable(part, (*path, name), in_model or is_model)
+            yield from _unreadable(part, (*path, name))
 
 
 def to_checked_json(value: Any, hint: Any, where: str, refuses: Callable[[], bool] = always) -> Any:
@@ -206,10 +215,10 @@ def to_checked_result(value: Any, hint: Any) -> Any:
     if type(value) is not hint:
         is_json = is_plain(value, finite=True)
         if is_json or is_plain(value):
-            from_json(value, hint, "the result")
+            limits.enforcing(from_json, value, hint, "the result")
         if is_json:
             return _as_it_is(value, hint, "the result")
-    return to_checked_json(value, hint, "the result")
+    return limits.enforcing(to_checked_json, value, hint, "the result")
 
 
 def _plain_changes(data: Any, hint: Any, path: Path) -> Iterator[Difference]:

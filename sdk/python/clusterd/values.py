@@ -27,13 +27,15 @@ import uuid
 import zoneinfo
 from typing import Any, Callable, Iterator, Mapping
 
-from . import marks, records, scalars
+from . import limits, marks, records, scalars
+from .annotations import hints_of
 from .converters import converter_for, converter_named
 from .records import ATOMS, TAG, UNREADABLE, is_model
 
 TAGGED, EXACT = 1, 2
 UNSTORABLE = re.compile("([\0\ud800-\udfff])")  # The characters that a cluster refuses.
 NONE = type(None)
+OWN_CHECKS = ("__pydantic_validator__", "__pydantic_model__")  # A dataclass of pydantic enforces its own limits.
 MILLISECOND = datetime.timedelta(milliseconds=1)
 UNIONS = (typing.Union, getattr(types, "UnionType", typing.Union))
 SEQUENCES = (list, collections.abc.Sequence, collections.abc.Iterable, collections.abc.Collection)
@@ -67,16 +69,6 @@ def _is_enum(kind: Any) -> bool:
     return isinstance(kind, type) and issubclass(kind, enum.Enum)
 
 
-def hints_of(owner: Any) -> dict[str, Any]:
-    try:
-        return typing.get_type_hints(owner)
-    except (NameError, TypeError) as error:
-        raise TypeError(
-            f"cannot evaluate the annotations of {getattr(owner, '__qualname__', owner)}: {error}; "
-            "define or import its types at the top level of the module"
-        ) from None
-
-
 def _unmapped(hint: Any) -> Any:
     """A column of SQLAlchemy is annotated as Mapped[T], and holds a T."""
     origin = typing.get_origin(hint)
@@ -84,10 +76,22 @@ def _unmapped(hint: Any) -> Any:
     return typing.get_args(hint)[0] if is_mapped else hint
 
 
+def _typed_dict_field(hint: Any, is_required: bool) -> tuple[Any, bool]:
+    """Postponed annotations hide NotRequired from the class itself."""
+    origin, parts = typing.get_origin(hint), typing.get_args(hint)
+    qualifier = str(origin).rpartition(".")[2]
+    if qualifier in ("Required", "NotRequired", "ReadOnly"):
+        return _typed_dict_field(parts[0], is_required and qualifier != "NotRequired")
+    if origin is typing.Annotated:
+        inner, is_required = _typed_dict_field(parts[0], is_required)
+        return origin[(inner, *parts[1:])], is_required
+    return hint, is_required
+
+
 @functools.lru_cache(maxsize=1024)
 def _fields(kind: Any) -> dict[str, tuple[Any, bool]] | None:
     if dataclasses.is_dataclass(kind):
-        hints = hints_of(kind)
+        hints = hints_of(kind, with_limits=not any(hasattr(kind, each) for each in OWN_CHECKS))
         return {
             field.name: (_unmapped(hints[field.name]), field.init and field.default is field.default_factory)
             for field in dataclasses.fields(kind)
@@ -96,11 +100,7 @@ def _fields(kind: Any) -> dict[str, tuple[Any, bool]] | None:
         hints = hints_of(kind)
         return {name: (hints.get(name, Any), name not in kind._field_defaults) for name in kind._fields}
     if hasattr(kind, "__required_keys__"):
-        marked = typing.get_type_hints(kind, include_extras=True)  # Postponed annotations hide NotRequired from it.
-        return {
-            name: (hint, name in kind.__required_keys__ and "NotRequired" not in str(typing.get_origin(marked[name])))
-            for name, hint in hints_of(kind).items()
-        }
+        return {name: _typed_dict_field(hint, name in kind.__required_keys__) for name, hint in hints_of(kind).items()}
     return None
 
 
@@ -411,7 +411,9 @@ def from_json(data: Any, hint: Any = Any, where: str = "the value") -> Any:
         return from_json(data, getattr(hint, "__supertype__", None) or hint.__value__, where)
     kind, parts = typing.get_origin(hint) or hint, typing.get_args(hint)
     if kind is typing.Annotated:
-        return from_json(data, parts[0], where)
+        value = from_json(data, parts[0], where)
+        limits.check(value, hint, parts[1:], where)
+        return value
     if converter := converter_for(kind):
         try:
             return converter.decode(marks.without_marks(data))

@@ -1,47 +1,45 @@
 # shellcheck shell=bash disable=SC2034,SC2154 # variables shared with tools/bench/compare
-# The CPU time of a worker with this tree's SDK against that with the SDK of release 0.9. Both use this build's node.
-# The same with and without the extension of the Python SDK.
+# The CPU time of a worker with this tree's SDK against that with the SDK of release 0.10. Both use this build's node.
+# The same with and without msgspec.
 
-python_sdk() { # sdk-0.9|speedups|ANOTHER_SYSTEM: prints the search path
+python_sdk() { # sdk-0.10|fast|ANOTHER_SYSTEM: prints the search path
 	case ${1:-} in
-	sdk-0.9) echo "$results/0.9/sdk/python" ;;
-	speedups) echo "$root/sdk/python:$results/speedups" ;;
+	sdk-0.10) echo "$results/0.10/sdk/python" ;;
+	fast) echo "$root/sdk/python:$results/fast" ;;
 	*) echo "$root/sdk/python" ;;
 	esac
 }
 
-node_programs() { # sdk-0.9|ANOTHER_SYSTEM: prints the directory in which the programs import that SDK
-	[ "$1" = sdk-0.9 ] && echo "$results/0.9/programs" || echo "$programs"
+node_programs() { # sdk-0.10|ANOTHER_SYSTEM: prints the directory in which the programs import that SDK
+	[ "$1" = sdk-0.10 ] && echo "$results/0.10/programs" || echo "$programs"
 }
 
 has_released_sdks() {
-	mkdir -p "$results/0.9"
-	git -C "$root" archive a088b1380d170e7056304de1d5c08f271c84efcf sdk | tar -x -C "$results/0.9" ||
-		{ echo "Skipping the SDKs of 0.9: the git history lacks that release" && return 1; }
+	mkdir -p "$results/0.10"
+	git -C "$root" archive 4c2ff201af19692556f42860ecdcc59acea81658 sdk | tar -x -C "$results/0.10" ||
+		{ echo "Skipping the SDKs of 0.10: the git history lacks that release" && return 1; }
 }
 
 sdk_ratios() { # LANGUAGE py|mjs
-	ratios_with_values "SDK of 0.9, $1: worker's microseconds for a function" worker "http "{clusterd,sdk-0.9}" $2"
+	ratios_with_values "SDK of 0.10, $1: worker's microseconds for a function" worker "http "{clusterd,sdk-0.10}" $2"
 }
 
 plan_sdk() { prepare_programs sdk python3 && has_released_sdks && sdk_ratios Python py; }
 
 plan_sdk-typescript() {
 	prepare_node sdk-typescript && has_released_sdks || return
-	ln -sfn "$root/node_modules" "$results/0.9/node_modules"
-	cp -r "$programs" "$results/0.9/programs"
-	build_typescript_sdk "$results/0.9" "$results/0.9/programs"
+	ln -sfn "$root/node_modules" "$results/0.10/node_modules"
+	cp -r "$programs" "$results/0.10/programs"
+	build_typescript_sdk "$results/0.10" "$results/0.10/programs"
 	sdk_ratios TypeScript mjs
 }
 
-plan_speedups() {
-	local tuned="http speedups py 50000"
-	prepare_programs speedups python3 || return
-	cp -r "$root/sdk/python-speedups" "$results/source"
-	/usr/bin/python3 -m pip install --quiet --root-user-action ignore --no-index --no-build-isolation \
-		--target "$results/speedups" "$results/source" ||
-		{ echo "Skipping speedups: run tools/bootstrap --python" && return 1; }
-	ratios_with_values "With the extension and without: worker's microseconds" worker "http "{speedups,clusterd}" py"
+plan_fast() {
+	local tuned="http fast py 50000"
+	prepare_programs fast python3 || return
+	python3 -m pip install --quiet --root-user-action ignore --target "$results/fast" msgspec ||
+		{ echo "Skipping fast: pip cannot install msgspec" && return 1; }
+	ratios_with_values "With msgspec and without: worker's microseconds" worker "http "{fast,clusterd}" py"
 	has_python_restate || return
-	http_ratios "Restate, Python with extension and threshold:" "$tuned" "$(with_settings "http restate py" tuned default)"
+	http_ratios "Restate, Python with msgspec and threshold:" "$tuned" "$(with_settings "http restate py" tuned default)"
 }

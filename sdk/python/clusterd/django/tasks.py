@@ -21,6 +21,7 @@ from typing import Any, Callable, ContextManager, Mapping, NamedTuple, NoReturn,
 
 from asgiref.sync import async_to_sync
 
+from ..annotations import signature_of
 from ..calls import current_call
 from ..clients.starts import prepare_start
 from ..converters import register_converter
@@ -86,7 +87,7 @@ class _Definition(Definition):
     def __init__(self, task: Task, function: Callable[..., Any], settings: Arguments) -> None:
         super().__init__("task", task.cluster_name, task._attempt, settings)
         self.hints, self.result = {"return": Any}, _TaggedResult
-        self._signature = inspect.signature(function, follow_wrapped=False)  # A decorator may add arguments.
+        self._signature = signature_of(function, follow_wrapped=False)  # A decorator may add arguments.
 
     def bind(self, positional: Sequence[Any], named: Arguments, refuses: Callable[[], bool] = always) -> dict[str, Any]:
         try:

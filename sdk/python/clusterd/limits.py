@@ -1,0 +1,70 @@
+"""Has the limits in an annotation such as Annotated[int, Field(gt=0)] checked by the library that defines them."""
+
+from __future__ import annotations
+
+import contextvars
+import copy
+import importlib
+from typing import Annotated, Any, Callable, Sequence, TypeVar
+
+T = TypeVar("T")
+Check = Callable[[Any], Any]
+
+BUILTINS = (int, float, str, bytes, list, tuple, set, frozenset, dict)
+CHECKS_KEPT = 1024
+
+_are_enforced = contextvars.ContextVar("are_limits_enforced", default=False)
+_checks: dict[tuple[int, type], tuple[Any, list[Check]]] = {}  # An entry holds its annotation, whose id is the key.
+
+
+def enforcing(function: Callable[..., T], *arguments: Any) -> T:
+    """Limits apply only within this call, so that a function which replays can send what it has sent before."""
+    token = _are_enforced.set(True)
+    try:
+        return function(*arguments)
+    finally:
+        _are_enforced.reset(token)
+
+
+def _library_of(limit: Any) -> str:
+    module = type(limit).__module__
+    return "pydantic.v1" if module.startswith("pydantic.v1") else module.partition(".")[0]
+
+
+def _make_check(kind: type, limit: Any) -> Check | None:
+    name = _library_of(limit)
+    if name not in ("pydantic", "pydantic.v1", "annotated_types", "msgspec"):
+        return None
+    library: Any = importlib.import_module("pydantic" if name == "annotated_types" else name)
+    base = kind if kind in BUILTINS or kind.__module__ in ("decimal", "datetime") else Any
+    if name == "msgspec":
+        return lambda value: library.convert(value, Annotated[base, limit])
+    if hasattr(library, "TypeAdapter"):
+        parts = limit.metadata if isinstance(limit, library.fields.FieldInfo) else [limit]
+        annotated: Any = Annotated
+        return library.TypeAdapter(annotated[(base, *parts)]).validate_python if parts else None
+    if name == "annotated_types":
+        raise TypeError(f"only pydantic 2 can check {limit!r}")
+    if not isinstance(limit, library.fields.FieldInfo) or not limit.get_constraints():
+        return None
+    field = copy.copy(limit)
+    field.alias = None
+    model = library.create_model("Limited", value=(list[Any] if base is list else base, field))
+    return lambda value: model(value=value).value
+
+
+def check(value: Any, hint: Any, limits: Sequence[Any], where: str) -> None:
+    """Raises TypeError if a limit refuses the value, or would change it. Other metadata is ignored."""
+    if value is None or not _are_enforced.get():
+        return
+    try:
+        if (key := (id(hint), type(value))) not in _checks:
+            if len(_checks) >= CHECKS_KEPT:
+                _checks.clear()
+            _checks[key] = hint, [found for each in limits if (found := _make_check(type(value), each))]
+        results = [each(value) for each in _checks[key][1]]
+    except Exception as error:
+        reasons = [each["msg"] for each in error.errors()] if hasattr(error, "errors") else [str(error)]
+        raise TypeError(f"{where} does not pass the limit in its annotation: {'; '.join(reasons)}") from None
+    if any(each is not value and each != value for each in results):
+        raise TypeError(f"the annotation of {where} would change it, which only the field of a model may do")
