@@ -227,8 +227,10 @@ static const char *const checks[] = {
 	("SELECT 'request ' || r.id || ' is pending, but workflow ' || i.id || ' has ended' FROM request AS r"
          " JOIN pi_instance AS i ON i.id = r.instance WHERE r.state = 'pending' AND i.finished_ms IS NOT NULL"
          " AND r.wants_reply"),
-	("SELECT 'workflow ' || i.id || ' has completed without signal ' || r.id || ', and says nothing' FROM request AS r"
-         " JOIN pi_instance AS i ON i.id = r.instance WHERE r.start ->> 'default' AND NOT received AND i.state = 'completed'"
+	("SELECT 'workflow ' || i.id || ' has completed without signal ' || r.id || ', and says nothing' FROM request "
+         "AS r"
+         " JOIN pi_instance AS i ON i.id = r.instance WHERE r.start ->> 'default' AND NOT received AND i.state = "
+         "'completed'"
          " AND NOT EXISTS (SELECT 1 FROM pi_history WHERE instance = i.id AND kind = 'signal_unhandled')"),
 	("SELECT 'request ' || id || ' was redelivered ' || moves || ' times' FROM (SELECT *, " EVENTS(
 		"'redelivered'") " AS moves FROM request AS r) WHERE moves > 1 OR (moves = 0 AND state <> 'pending' "
