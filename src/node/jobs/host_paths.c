@@ -316,9 +316,13 @@ static void count_repository(const struct node *node, struct copy_inventory *inv
 	const struct job *job = machine_jobs_named(node->machine);
 	while (job != NULL && !slice_is(job->definition->name, BACKUP_JOB))
 		job = job->by_name.next;
-	if (job == NULL)
+	/* The repository outlasts a stop of the backups. */
+	const struct definition *definition = job != NULL ? job->definition
+	                                                  : registry_find(machine_registry(node->machine),
+	                                                                  SLICE(BACKUP_JOB), 0);
+	if (definition == NULL || definition->kind != DEFINITION_JOB || definition->job == NULL)
 		return;
-	const struct job_settings *settings = job->definition->job;
+	const struct job_settings *settings = definition->job;
 	const struct slice path = local_repository(settings);
 	for (uint32_t i = 0; i < settings->node_count && path.size != 0; i++) {
 		long long id = 0;

@@ -35,6 +35,11 @@ succeeds "a --keep option ends --no-prune" "" backup configure --keep-monthly 24
 succeeds "one changes, and an empty one goes" "" backup configure --keep-last 5 --keep-hourly '' --env NOTE=
 has "the others stay" "$(declared)" "[take,--keep-last=5,--keep-monthly=24]"
 has "so does the time limit" "$(declared)" "timeout = 5h"
+of a job stop cluster_backup >/dev/null || fail "cannot stop the backups"
+has "the repository counts while the backups are stopped" "$(of a copies)" "repository $work/repository"
+succeeds "without options, the default retention applies" "" backup configure --keep-last '' --keep-monthly '' --later
+succeeds "one option is added to the default ones" "" backup configure --keep-monthly 12 --later
+has "which stay" "$(declared)" "--keep-daily=7"
 same "the variable is gone" "$(declared | grep -c NOTE)" 0
 
 # --- the repository's password

@@ -41,6 +41,8 @@ old=$(of a cluster-secret status -o json | sed 's/.*"uses":"\([^"]*\)".*/\1/')
 until_true "all members announce one secret" members_with 4 "\"uses\":\"$old\",\"accepts\":\"$old\""
 cp "$work/a/token" "$work/old.token"
 of a token create loader --role write >"$work/named.token" || fail "cannot create a token"
+# A later server then begins with a snapshot from before the rotation.
+for n in $(seq 20); do head -c 300000 /dev/urandom | base64 -w 0 | of a kv put "large/$n" >/dev/null; done
 printf hunter2hunter2 | of a secret put db >/dev/null || fail "cannot store a secret"
 cat >"$work/length.flow" <<'END'
 process Length() -> Number {
@@ -114,6 +116,10 @@ wait $loader
 [ ! -s "$work/failed" ] || fail "requests failed: $(cat "$work/failed" "$work/load.log")"
 same "no write is lost" "$(of a sql "SELECT count(*) AS n FROM kv WHERE key LIKE 'load/%'" -o jsonl)" "{\"n\":$(wc -l <"$work/done")}"
 same "there was no election" "$(status_field a term)" "$term"
+
+secret=$work/b.secret start e --join "$(address_of a)"
+of e status --wait >/dev/null || fail "a new server does not join"
+until_true "a node that has never had the old secret accepts the named token" over_tcp e named.token kv get load/1 >/dev/null
 
 stop_member b
 secret=$work/b.secret restart b

@@ -5,8 +5,11 @@
 python_sdk() { # sdk-0.10|fast|ANOTHER_SYSTEM: prints the search path
 	case ${1:-} in
 	sdk-0.10) echo "$results/0.10/sdk/python" ;;
-	fast) echo "$root/sdk/python:$results/fast" ;;
-	*) echo "$root/sdk/python" ;;
+	fast) echo "$root/sdk/python" ;;
+	*)
+		mkdir -p "$results/plain" && echo 'raise ModuleNotFoundError' >"$results/plain/msgspec.py"
+		echo "$root/sdk/python:$results/plain"
+		;;
 	esac
 }
 
@@ -37,8 +40,7 @@ plan_sdk-typescript() {
 plan_fast() {
 	local tuned="http fast py 50000"
 	prepare_programs fast python3 || return
-	python3 -m pip install --quiet --root-user-action ignore --target "$results/fast" msgspec ||
-		{ echo "Skipping fast: pip cannot install msgspec" && return 1; }
+	python3 -c 'import msgspec' 2>/dev/null || { echo "Skipping fast: pip install msgspec" && return 1; }
 	ratios_with_values "With msgspec and without: worker's microseconds" worker "http "{fast,clusterd}" py"
 	has_python_restate || return
 	http_ratios "Restate, Python with msgspec and threshold:" "$tuned" "$(with_settings "http restate py" tuned default)"

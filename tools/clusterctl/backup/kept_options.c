@@ -76,8 +76,7 @@ static void keep_retention(struct merge *merge)
 	bool types_any = false;
 	for (const char *const *option = backup_keep_options; *option != NULL; option++)
 		types_any = types_any || flag_or(merge->typed, *option, "")[0] != '\0';
-	if (json_check(request, NULL) != 0 || flag_given(merge->typed, "--no-prune") ||
-	    (types_any && slice_is(request, BACKUP_DEFAULT_REQUEST)))
+	if (json_check(request, NULL) != 0 || flag_given(merge->typed, "--no-prune"))
 		return;
 	if (json_count(request) == 1 && !types_any)
 		merge->merged = with_option(merge->context, merge->merged, "--no-prune", "");

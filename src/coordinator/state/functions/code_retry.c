@@ -102,7 +102,7 @@ static int check_child(struct machine *machine, uint64_t parent, uint32_t ref, u
 	return code < 0 ? code : 0;
 }
 
-/* Finds a descendant that a retry would start anew, although it has done work and has not undone that. */
+/* Finds a descendant that a retry would start from its beginning, although it has done work and has not undone that. */
 static int find_lost_progress(struct machine *machine, uint64_t id, uint64_t *ret_child)
 {
 	struct buffer refs = BUFFER_EMPTY, failures = BUFFER_EMPTY;
@@ -135,7 +135,7 @@ int code_check_children(struct machine *machine, uint64_t id, struct answer *ret
 			ERR_CONFLICT,
 			"workflow %" PRIu64 " cannot be retried: its failure has cancelled workflow %" PRIu64
 			" midway, which would begin again, repeat its finished steps and wait for its "
-			"signals anew; if that is safe, use `retry --force`",
+			"signals again; if that is safe, use `retry --force`",
 			id, child);
 	return code == ERR_NOT_FOUND ? 0 : code;
 }
