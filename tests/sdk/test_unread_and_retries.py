@@ -123,3 +123,25 @@ def test_a_retry_is_refused_only_after_a_handler() -> None:
             node.client.retry(number, force=kind in ("alert", "value"))
             node.client.wait(number, 60)
     assert set(done.values()) == {1} and len(done) == 12
+
+
+def test_a_fork_gets_a_signal_that_its_origin_took_and_did_not_read():
+    async def early(ctx):
+        paid = ctx.signal("paid")
+        await ctx.signal("go")
+        await ctx.run("book", lambda: fixed[0], retries=0)
+        return await paid
+
+    with Node() as node:
+        worker, fixed = clusterd.Worker(node.client), []
+        worker.workflow(early)
+        node.serve(worker)
+        origin = node.client.start(early)
+        for name in "paid", "go":
+            node.client.signal(origin, name, 9)
+        with pytest.raises(clusterd.WorkflowError):
+            node.client.wait(origin, 60)
+        fixed.append(True)
+        fork = node.client.fork(origin)
+        node.client.signal(fork, "go")
+        assert node.client.wait(fork, 20) == 9

@@ -16,6 +16,7 @@ const numbers = {
 test("only a signal that no code has got returns to its queue", async () => {
   const uses = [
     [1, (ctx, wait) => Promise.race([wait, ctx.sleep(1)])],
+    [1, (ctx, wait) => Promise.race([wait, ctx.sleep(1).then(() => null)])],
     [1, (ctx, wait) => Promise.any([wait, ctx.sleep(1)])],
     [1, () => {}],
     [1, async (ctx, wait) => (await ctx.sleep(20), ctx.race([ctx.sleep(0), async () => {}]), wait.cancel())],
@@ -56,6 +57,12 @@ test("a dropped signal is reported, and a retry is refused only after a handler"
   const [worker, done] = [new Worker({ client }), []];
   let isFixed = false;
   worker.workflow("Paid", (ctx) => ctx.signal("paid", { schema: numbers }));
+  worker.workflow("Early", async (ctx) => {
+    const paid = ctx.signal("paid");
+    await ctx.signal("go");
+    await ctx.run("book", () => assert.ok(isFixed), { retries: 0 });
+    return paid;
+  });
   worker.workflow("Order", async (ctx, { kind }) => {
     const step = (name) => ctx.run(name, () => void done.push(`${kind} ${name}`));
     await step("charge");
@@ -75,7 +82,13 @@ test("a dropped signal is reported, and a retry is refused only after a handler"
     const [parallel, alert] = await Promise.all(
       ["parallel", "alert"].map((kind) => client.run("Order", { kind }).catch((error) => error.instance)),
     );
+    const early = await client.start("Early");
+    for (const name of ["paid", "go"]) await client.signal(early, name, 9);
+    await assert.rejects(client.wait(early));
     isFixed = true;
+    const fork = await client.fork(early);
+    await client.signal(fork, "go");
+    assert.equal(await client.wait(fork, { timeoutMs: 20_000 }), 9);
     await client.retry(parallel);
     await assert.rejects(client.retry(alert), /retry --force/);
     await client.retry(alert, { force: true });

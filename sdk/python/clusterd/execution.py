@@ -404,6 +404,8 @@ class Execution:
         # Failing cancels what is open anyway, and a retry can undo that.
         self.commands = [each for each in self.commands if each.op != "cancel" or each.seq <= self._settled]
         more = retrying.members(error, self._aftermath, self._settled)
+        if unread := [ref for ref, wait in self.taken.items() if wait.request is None]:
+            more = {**more, "unread": unread}
         if self.is_cluster_old:
             more = {"compensated": more["compensated"] or getattr(error, FAILED_AT, self.seq + 1) <= self._settled}
         self.end("fail", {**describe(error), "settled": self._settled, **more, **failures.members_of(error)})

@@ -19,6 +19,8 @@
 /* Followed by the name of a cluster in the repository. The value is the time of `backup take-over`, or BACKUP_NO_TAKE_OVER. */
 #define BACKUP_KEY_TAKE_OVER "cluster_backup/take_over/"
 #define BACKUP_NO_TAKE_OVER "none"
+#define BACKUP_KEY_EARLIER_REPOSITORY \
+	"cluster_backup/earlier_repository" /* It exists once the repository has changed. */
 
 /* The digests of the jobs that an administrator has configured. A strict node runs no other. */
 #define BACKUP_APPROVAL_SETTING "backup_approval"

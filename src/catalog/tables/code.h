@@ -34,7 +34,7 @@ int catalog_failures_forget(struct catalog *catalog, uint64_t instance, uint64_t
 /* This value of pi_call.step marks an operation that the journal has only as a placeholder. */
 #define CALL_SUPERSEDED INT32_MAX
 int catalog_calls_supersede(struct catalog *catalog, uint64_t instance, struct slice refs);
-/* Returns 1 if a step, a child or a message has finished, or a signal was received, and no clean-up has begun. */
+/* Returns 1 if a step has begun, or a child, a message or a wait has finished, and no clean-up has begun. */
 int catalog_has_progress(struct catalog *catalog, uint64_t instance);
 /* Returns 1 if a step or a child from `first_ref` on has failed, or else 0 or an error. */
 int catalog_has_failed_work(struct catalog *catalog, uint64_t instance, uint32_t first_ref);

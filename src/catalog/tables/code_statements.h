@@ -63,7 +63,7 @@
 	X(STATEMENT_CALLS_SUPERSEDE, "UPDATE pi_call SET step = " SUPERSEDED_STEP " WHERE instance = ?1 AND ref IN " LISTED_REFS("?2")) \
 	X(STATEMENT_HAS_FAILED_WORK, "SELECT 1 FROM pi_call WHERE instance = ?1 AND ref >= ?2 AND state = 'failed'" \
 	  " AND kind IN ('run', 'process', 'child')") \
-	X(STATEMENT_HAS_PROGRESS, "SELECT 1 FROM pi_call WHERE instance = ?1 AND state = 'done'" \
+	X(STATEMENT_HAS_PROGRESS, "SELECT 1 FROM pi_call WHERE instance = ?1 AND (state = 'done' OR attempts > 0)" \
 	  " AND kind IN ('run', 'process', 'child', 'send', 'ask', 'signal') AND process NOT GLOB 'clusterd:*'" \
 	  " AND NOT EXISTS (SELECT 1 FROM pi_history WHERE instance = ?1 AND kind = 'call' AND (instr(detail, ',\"purpose\":')" \
 	  " OR seq > (SELECT min(seq) FROM pi_history WHERE instance = ?1 AND kind = 'cancel_raised')))") \

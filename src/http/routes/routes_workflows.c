@@ -19,7 +19,7 @@
  * of "TYPE" and of "TYPE: MESSAGE" in the instance's error, and ends with an object if there are details or a cause. */
 #define FAILURE_COLUMN                                                                                            \
 	"(SELECT json_set(iif(json_type(saved, '$[#-1]') = 'object',"                                             \
-	" json_remove(saved -> '$[#-1]', '$.failures', '$.handlers'), '{}'),"                                     \
+	" json_remove(saved -> '$[#-1]', '$.failures', '$.handlers', '$.unread'), '{}'),"                         \
 	" '$.type', CAST(substr(bytes, 1, type_size) AS TEXT), '$.message',"                                      \
 	" CAST(substr(substr(bytes, 1, summary_size), iif(type_size, type_size + 3, 1)) AS TEXT)) FROM"           \
 	" (SELECT saved, CAST(pi_instance.error AS BLOB) AS bytes, saved ->> 20 AS type_size, saved ->> 21 AS"    \

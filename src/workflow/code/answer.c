@@ -25,7 +25,7 @@ enum {
 	RETRIES, BACKOFF, BACKOFF_MAX, STARTED, ERROR, TYPE, TRACEBACK, RETRY, TIMED_OUT, SETTLED, COMPENSATED,
 	DETAILS, CAUSED_BY, CLEANUP, INSTANCE_KEY, WORKFLOW, REDELIVER, TRACEPARENT, REQUEST,
 	INTERRUPTIBLE, CONCURRENCY, RATE, LIMIT_BY, LABELS, DEADLINE, DRAWS, NAMES, JITTER, RETRY_AFTER,
-	VALUE_TYPE, KEPT, DROPPED, ACCEPTS, FAILURES, HANDLERS, MEMBERS
+	VALUE_TYPE, KEPT, DROPPED, ACCEPTS, FAILURES, HANDLERS, UNREAD, MEMBERS
 };
 
 static const char *const member_names[MEMBERS + 1] = {
@@ -34,7 +34,7 @@ static const char *const member_names[MEMBERS + 1] = {
 	"type", "traceback", "retry", "timed_out", "settled", "compensated", "details", "caused_by", "cleanup",
 	"instance_key", "workflow", "redeliver", "traceparent", "request",
 	"interruptible", "concurrency", "rate", "limit_by", "labels", "deadline_ms", "draws", "names",
-	"jitter", "retry_after_ms", "value_type", "kept", "dropped", "accepts", "failures", "handlers", NULL,
+	"jitter", "retry_after_ms", "value_type", "kept", "dropped", "accepts", "failures", "handlers", "unread", NULL,
 };
 
 #define HAS(member) (UINT64_C(1) << (member))
@@ -69,7 +69,7 @@ static const struct {
 	[CODE_LABEL] = {HAS(NAME), 0, HAS(VALUE)},
 	[CODE_CLOSE] = {HAS(NAME), 0, 0},
 	[CODE_RETURN] = {0, 0, HAS(VALUE)},
-	[CODE_FAIL] = {HAS(ERROR), 0, EXCEPTION | HAS(SETTLED) | HAS(COMPENSATED) | HAS(FAILURES) | HAS(HANDLERS)},
+	[CODE_FAIL] = {HAS(ERROR), 0, EXCEPTION | HAS(SETTLED) | HAS(COMPENSATED) | HAS(FAILURES) | HAS(HANDLERS) | HAS(UNREAD)},
 	[CODE_CANCELLED] = {0, 0, 0},
 	[CODE_RESTART] = {0, 0, HAS(ARGS)},
 };
@@ -299,6 +299,8 @@ static int read_values(const struct slice *values, struct code_command *command,
 	if (member_given(values[ACCEPTS]))
 		command->accepts = values[ACCEPTS];
 	int code = read_refs("failures", values[FAILURES], &command->failures, error);
+	if (code == 0)
+		code = read_refs("unread", values[UNREAD], &command->unread, error);
 	return code != 0 ? code : read_refs("handlers", values[HANDLERS], &command->handlers, error);
 }
 

@@ -96,7 +96,7 @@ struct code_command {
 	struct code_error error; /* also of `fail` */
 	uint64_t settled;
 	bool compensated;
-	struct slice failures, handlers; /* of `fail`: JSON arrays of refs; empty: none */
+	struct slice failures, handlers, unread; /* of `fail`: JSON arrays of refs; empty: none */
 };
 
 static inline bool run_has_limits(const struct code_command *command)

@@ -72,6 +72,8 @@ done
 same "the file is unchanged" "$(cat cluster.secret)" "$before"
 cp -p cluster.secret forced.secret
 succeeds "--force names it too" "$first" of a cluster-secret remove forced.secret "$old" --force
+succeeds "the repository changes" "" backup configure --repository "$work/second" --later
+fails "an earlier repository may need the secret too" "used earlier" of a cluster-secret remove cluster.secret "$old"
 succeeds "--save keeps the secret" "" of a cluster-secret remove cluster.secret "$old" --save old.secret
 same "which can be added again" "$(of a cluster-secret add cluster.secret --from old.secret)" "$old"
 finish

@@ -102,7 +102,7 @@ static void a_retry_that_repeats_the_work_of_a_child_needs_force(void **state)
 	function_starts(fixture);
 	function_answers(fixture, "{'op':'start','ref':1,'name':'Child'}");
 	instance_answers(fixture, 2, "{'op':'start','ref':1,'name':'Child'}," RUN(2, "'error':'no','retry':false"));
-	instance_answers(fixture, 3, RUN(1, "'output':1") "," WAIT(2, "paid"));
+	instance_answers(fixture, 3, RUN(1, "'error':'a timeout, which may have taken effect'"));
 	instance_answers(fixture, 2, "{'op':'fail','error':'no','failures':[2]}");
 	function_answers(fixture, "{'op':'fail','error':'no','failures':[1]}");
 	asks(fixture, &ENTRY_RETRY(.instance = 1));

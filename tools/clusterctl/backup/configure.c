@@ -256,14 +256,13 @@ static const struct arguments *no_options(struct context *context)
 	return empty;
 }
 
-static bool keeps_repository(struct backup *backup)
+/* The name is empty if there is no repository yet, or if a secret has it. */
+static int read_repository_in_force(struct backup *backup, const char **ret_name)
 {
-	const struct arguments *arguments = arguments_of(backup), *in_force;
-	if (flag_given(arguments, "--force"))
-		return false;
-	return backup_keep_options_in_force(context_of(backup), no_options(context_of(backup)), &in_force) !=
-	               EXIT_DONE ||
-	       strcmp(flag_or(in_force, "--repository", ""), flag_or(arguments, "--repository", "")) == 0;
+	const struct arguments *in_force;
+	int code = backup_keep_options_in_force(context_of(backup), no_options(context_of(backup)), &in_force);
+	*ret_name = code == EXIT_DONE ? flag_or(in_force, "--repository", "") : "";
+	return code;
 }
 
 /* The configuration in force is only replaced once the new one has opened its repository. */
@@ -279,9 +278,16 @@ static int install_jobs(struct backup *backup, const char *node)
 	int code = backup_query(backup, SETTING_VALUE, BACKUP_APPROVAL_SETTING, &before);
 	if (code == EXIT_DONE)
 		code = submit(backup, &schedule, REGISTRATION_CHECK);
-	const char *const *action = keeps_repository(backup) ? WORDS("open", "known") : WORDS("open");
+	const char *repository = "";
+	if (code == EXIT_DONE)
+		code = read_repository_in_force(backup, &repository);
+	bool is_same = strcmp(repository, flag_or(arguments_of(backup), "--repository", "")) == 0;
+	const char *const *action = is_same && !flag_given(arguments_of(backup), "--force") ? WORDS("open", "known")
+	                                                                                    : WORDS("open");
 	if (code == EXIT_DONE && (code = run_setup(backup, node, action, before, after)) != EXIT_DONE)
 		fprintf(stderr, "The configuration is unchanged.\n");
+	if (code == EXIT_DONE && !is_same && repository[0] != '\0')
+		code = backup_put(backup, BACKUP_KEY_EARLIER_REPOSITORY, "1");
 	if (code == EXIT_DONE)
 		code = switch_jobs(backup, &tool, &schedule, after);
 	buffer_finish(&schedule);

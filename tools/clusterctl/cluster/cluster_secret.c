@@ -135,12 +135,15 @@ static int find_backups(struct context *context, const char *id, struct buffer *
 {
 	struct buffer rows = BUFFER_EMPTY;
 	struct json_writer json = {.out = &rows};
-	struct slice until, repository;
+	struct slice until, repository, earlier;
 	size_t count = 0;
 	int code = ask_row(context, SQL(SECRET_NEEDED_UNTIL, id), &until);
 	if (code != EXIT_DONE || until.size == 0 ||
-	    (code = ask_row(context, SQL(BACKUP_OBJECTS), &repository)) != EXIT_DONE)
+	    (code = ask_row(context, SQL(BACKUP_OBJECTS), &repository)) != EXIT_DONE ||
+	    (code = ask_row(context, SQL(HAS_EARLIER_REPOSITORY), &earlier)) != EXIT_DONE)
 		return code;
+	if (earlier.size != 0)
+		buffer_append_string(out, "\n  those in a repository that the cluster used earlier");
 	json_begin_array(&json, NULL);
 	JSON_EACH (row, slice_of(cell_text(context, repository, 0)))
 		json_write_raw(&json, NULL, row);

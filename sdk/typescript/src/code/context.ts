@@ -32,7 +32,7 @@ import {
   targetMembers,
 } from "./members.js";
 import type { Origin } from "./operations.js";
-import { Pending, REF, Unread } from "./pending.js";
+import { Pending, REF, Unread, watchRaces } from "./pending.js";
 import { Received } from "./request.js";
 import { Run } from "./run.js";
 import { checkInFunction } from "./turns.js";
@@ -94,6 +94,7 @@ export class Context<Args = object> {
 
   constructor(execution: Execution) {
     this.#execution = execution;
+    watchRaces();
   }
 
   /** The id of this instance. */
@@ -158,7 +159,7 @@ export class Context<Args = object> {
       scopes.run({ player: execution }, fail, error); // For strays.ts.
     };
     const resolve = (outcome: Success) => {
-      if (op === "signal") (execution.unread ??= new Unread()).note(operation[REF], operation);
+      if (op === "signal") (execution.unread ??= new Unread()).note(operation[REF], operation, "request" in outcome);
       if (op === "run" && outcome.isPlain) return settle(outcome.value);
       settle(WITHOUT_RESULT.includes(op) ? undefined : convert(outcome.value, outcome));
     };

@@ -514,7 +514,7 @@ export class Execution {
     const error = thrown instanceof StepError ? sendableText(thrown.summary, 4000) : message;
     if ((this.trial || this.doubts) && this.isAnswered)
       return this.block("error", `the function throws ${type}: ${error}`);
-    const retry = this.#retrying.members(thrown, (one) => this.#failures?.sourceOf(one));
+    const retry = this.#retrying.members(thrown, (one) => this.#failures?.sourceOf(one), this.unread?.refs());
     const command = { op: "fail", error, type, traceback: hasStack ? traceback : "", settled: this.#settled };
     this.#end(
       JSON.stringify({ ...command, ...(this.origin.isOld ? { compensated: retry.compensated } : retry) }),

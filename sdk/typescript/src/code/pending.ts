@@ -11,9 +11,28 @@ type Handler<Value, Result> = ((value: Value) => Result | PromiseLike<Result>) |
 const called = new WeakSet<object>(); // The handlers that an operation has called.
 let lastAsked: object | undefined;
 
-/** `Promise.race` gives all its entrants the two functions that settle its promise, and only the first call counts. */
+const decided = new WeakSet<object>(); // The handlers of the races that have a winner.
+let watchesRaces = false;
+
+/** `Promise.any` gives all its entrants the function that resolves its promise, and only the first call counts. */
 function isSpent(handler: unknown): boolean {
+  if (decided.has(handler as object)) return true;
   return called.has(handler as object) && String(handler) === "function () { [native code] }";
+}
+
+/** Makes `Promise.race` in a workflow function tell when it has a winner, which need not be an operation. */
+export function watchRaces(): void {
+  if (watchesRaces) return;
+  watchesRaces = true;
+  const original = Reflect.get(Promise, "race") as (this: unknown, entrants: Iterable<unknown>) => Promise<unknown>;
+  Promise.race = function race(this: unknown, entrants: Iterable<unknown>) {
+    if (this !== Promise || !currentPlayer()) return original.call(this, entrants);
+    return new Promise((resolve, reject) => {
+      const win = (value: unknown): void => (decided.add(win), resolve(value));
+      const lose = (error: Error): void => (decided.add(win), reject(error));
+      for (const entrant of entrants) Promise.resolve(entrant).then(win, lose);
+    });
+  } as typeof Promise.race;
 }
 
 /** Every `await` and `then` reads its `constructor`. The fields are optional, because `adopt` leaves them unset. */
@@ -61,9 +80,16 @@ export class Pending<T> extends Promise<T> {
 export class Unread {
   readonly #taken = new Map<number, Pending<unknown>>();
   readonly #abandoned: number[] = [];
+  readonly #requests = new Set<number>();
 
-  note(ref: number, wait: Pending<unknown>): void {
+  note(ref: number, wait: Pending<unknown>, isRequest = false): void {
     if (!wait.readers) this.#taken.set(ref, wait);
+    if (!wait.readers && isRequest) this.#requests.add(ref);
+  }
+
+  /** Returns the refs of the waits whose signals a fork must get. */
+  refs(): number[] {
+    return [...this.#taken].filter(([ref, wait]) => !wait.readers && !this.#requests.has(ref)).map(([ref]) => ref);
   }
 
   abandon(ref: number): void {

@@ -23,7 +23,7 @@ export class Retrying {
   }
 
   /** Returns these members of the command `fail`. `sourceOf` gives the ref of the operation that an error comes from. */
-  members(thrown: unknown, sourceOf: (error: Error) => number | undefined) {
+  members(thrown: unknown, sourceOf: (error: Error) => number | undefined, unread?: number[]) {
     const [failures, handlers] = [new Set<number>(), new Set<number>()];
     let compensated = false;
     for (const [error, { now, turn }] of birthsOf(thrown)) {
@@ -36,6 +36,6 @@ export class Retrying {
       for (let at = 0; at < this.#cancels.length; at += 2)
         if (this.#cancels[at + 1] === source) failures.add(this.#cancels[at]!);
     }
-    return { compensated, failures: [...failures], handlers: [...handlers] };
+    return { compensated, failures: [...failures], handlers: [...handlers], unread };
   }
 }

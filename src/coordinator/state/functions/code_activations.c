@@ -457,7 +457,7 @@ int code_fail(struct machine *machine, struct running *running, const struct cod
 	running->code->is.compensated = command->compensated;
 	buffer_clear(text);
 	if (command->error.details.size + command->error.caused_by.size + command->failures.size +
-	            command->handlers.size !=
+	            command->handlers.size + command->unread.size !=
 	    0) {
 		struct json_writer json = {.out = text};
 		json_begin_object(&json, NULL);
@@ -466,6 +466,8 @@ int code_fail(struct machine *machine, struct running *running, const struct cod
 			json_write_raw(&json, "failures", command->failures);
 		if (command->handlers.size != 0)
 			json_write_raw(&json, "handlers", command->handlers);
+		if (command->unread.size != 0)
+			json_write_raw(&json, "unread", command->unread);
 		json_end_object(&json);
 		running->code->exception = text_create(buffer_slice(text));
 		buffer_clear(text);

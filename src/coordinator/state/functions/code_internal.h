@@ -140,6 +140,8 @@ const struct definition *operation_resolve(struct machine *machine, const struct
                                            enum definition_kind kind, struct buffer *out, struct error *why);
 int value_check_size(const struct machine *machine, const char *what, struct slice value, struct error *why);
 /* A copy of a closed call's row, in the arena. Its `ref` is 0 if there is none. */
+/* Appends the JSON array of that name in the command that failed the instance. */
+int code_read_refs(struct machine *machine, uint64_t id, const char *name, struct buffer *out);
 int operation_read(struct machine *machine, struct arena *arena, uint64_t instance, uint32_t ref,
                    struct catalog_call *ret_row);
 enum code_op operation_of_kind(struct slice kind);

@@ -21,8 +21,7 @@ int code_retry_blocked(struct machine *machine, uint64_t id, bool *ret_done, str
 	return code_catalog_error(machine, code != 0 ? code : activation_offer(machine, activation), error);
 }
 
-/* Appends the JSON array of that name in the command that failed the instance. */
-static int read_refs(struct machine *machine, uint64_t id, const char *name, struct buffer *out)
+int code_read_refs(struct machine *machine, uint64_t id, const char *name, struct buffer *out)
 {
 	struct buffer exception = BUFFER_EMPTY;
 	struct slice refs = SLICE("[]");
@@ -37,7 +36,7 @@ static int read_refs(struct machine *machine, uint64_t id, const char *name, str
 int code_supersede_handlers(struct machine *machine, uint64_t id)
 {
 	struct buffer refs = BUFFER_EMPTY;
-	int code = read_refs(machine, id, "handlers", &refs);
+	int code = code_read_refs(machine, id, "handlers", &refs);
 	if (code == 0)
 		code = catalog_calls_supersede(machine->catalog, id, buffer_slice(&refs));
 	buffer_finish(&refs);
@@ -76,7 +75,7 @@ static uint64_t last_settled(const struct code_numbers *numbers)
 static int list_reopened(struct machine *machine, uint64_t id, const struct code_numbers *numbers,
                          struct buffer *failures, struct buffer *refs)
 {
-	int code = read_refs(machine, id, "failures", failures);
+	int code = code_read_refs(machine, id, "failures", failures);
 	return code != 0 ? code
 	                 : catalog_calls_unsettled(machine->catalog, id, (uint32_t)numbers->first_ref,
 	                                           last_settled(numbers), buffer_slice(failures), refs);
@@ -131,12 +130,12 @@ int code_check_children(struct machine *machine, uint64_t id, struct answer *ret
 	    slice_is(row.state, "failed") && registry_find(machine->registry, row.process, row.version)->duties != NULL)
 		code = find_lost_progress(machine, id, &child);
 	if (child != 0)
-		*ret_answer = answer_error(
-			ERR_CONFLICT,
-			"workflow %" PRIu64 " cannot be retried: its failure has cancelled workflow %" PRIu64
-			" midway, which would begin again, repeat its finished steps and wait for its "
-			"signals again; if that is safe, use `retry --force`",
-			id, child);
+		*ret_answer = answer_error(ERR_CONFLICT,
+		                           "workflow %" PRIu64
+		                           " cannot be retried: its failure has cancelled workflow %" PRIu64
+		                           " midway, which would begin again, repeat its steps and wait for its "
+		                           "signals again; if that is safe, use `retry --force`",
+		                           id, child);
 	return code == ERR_NOT_FOUND ? 0 : code;
 }
 

@@ -350,7 +350,7 @@ static int create(struct fork *fork, struct slice args, struct buffer *warning, 
 	struct running *running = NULL;
 	int code = insert(fork, args, &running);
 	if (code == 0 && has_given_up(&fork->origin))
-		code = unhandled_pass_on(machine, fork->origin.id, running, error);
+		code = unhandled_pass_on(machine, fork->origin.id, fork->from, running, error);
 	if (code != 0)
 		return code_catalog_error(machine, code, error);
 	running->knows_reuse = running->has_no_keys = false; /* Both follow from its origin. */

@@ -1,6 +1,7 @@
 /* See unhandled.h. */
 #include "coordinator/state/instances/unhandled.h"
 
+#include "base/json_reader.h"
 #include "coordinator/state/functions/code_internal.h"
 #include "coordinator/state/instances/requests.h"
 #include "coordinator/state/instances/signals.h"
@@ -114,10 +115,31 @@ static int send_to_fork(void *context, const struct queued_signal *signal)
 	return code;
 }
 
-int unhandled_pass_on(struct machine *machine, uint64_t origin, struct running *fork, struct error *error)
+/* The waits before `from` keep their outcomes in the fork. */
+static int send_unread(struct visit *visit, uint64_t origin, uint32_t from)
 {
+	struct buffer refs = BUFFER_EMPTY;
+	struct arena arena = {0};
+	int code = code_read_refs(visit->machine, origin, "unread", &refs);
+	JSON_EACH (ref, buffer_slice(&refs)) {
+		struct catalog_call row = {0};
+		if (code == 0 && json_number(ref) >= from)
+			code = operation_read(visit->machine, &arena, origin, (uint32_t)json_number(ref), &row);
+		if (code == 0 && slice_is(row.kind, "signal") && slice_is(row.state, "done") && row.process.size != 0)
+			code = send_to_fork(visit, &(struct queued_signal){row.process, row.args, row.result, false});
+		arena_reset(&arena);
+	}
+	arena_finish(&arena);
+	buffer_finish(&refs);
+	return code;
+}
+
+int unhandled_pass_on(struct machine *machine, uint64_t origin, uint32_t from, struct running *fork,
+                      struct error *error)
+{
+	struct visit visit = {machine, fork, error};
 	if (machine->version < FEATURE_SETTLED_ENDS)
 		return 0;
-	return catalog_queued_signals(machine->catalog, origin, false, send_to_fork,
-	                              &(struct visit){machine, fork, error});
+	int code = runs_code(fork) ? send_unread(&visit, origin, from) : 0;
+	return code != 0 ? code : catalog_queued_signals(machine->catalog, origin, false, send_to_fork, &visit);
 }

@@ -16,7 +16,8 @@ int signal_dropped(struct machine *machine, struct running *running, struct slic
 int signal_not_redelivered(struct machine *machine, const struct catalog_request *row, struct slice reason);
 /* Reports what is left. Call it before the last event, when the rows of `request` have been settled. */
 int unhandled_end(struct machine *machine, struct running *running, const char *state);
-/* Sends a new fork the signals that are queued for its origin. */
-int unhandled_pass_on(struct machine *machine, uint64_t origin, struct running *fork, struct error *error);
+/* Sends a new fork the signals that its origin has not read. `from` is the first ref that the fork does not reuse. */
+int unhandled_pass_on(struct machine *machine, uint64_t origin, uint32_t from, struct running *fork,
+                      struct error *error);
 
 #endif
