@@ -19,9 +19,9 @@
 	" FROM job AS j LEFT JOIN allocation AS a ON a.job = j.id" \
 	" WHERE j.id = CAST(?1 AS INTEGER) ORDER BY a.id DESC LIMIT 1"
 
-/* A JSON array with the repository's backups. */
 #define HAS_EARLIER_REPOSITORY "SELECT 1 FROM kv WHERE key = '" BACKUP_KEY_EARLIER_REPOSITORY "'"
 
+/* A JSON array with the repository's backups. */
 #define BACKUP_OBJECTS \
 	"WITH branch AS MATERIALIZED (SELECT e.key, e.value FROM kv, json_each(iif(json_valid(kv.value), kv.value, '[]')) AS e" \
 	" WHERE kv.key = '" BACKUP_KEY_LIST "' AND e.type = 'object' AND e.value ->> 'taken_by' IS NOT NULL) " \
