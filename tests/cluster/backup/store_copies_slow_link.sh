@@ -34,7 +34,11 @@ pullers=(a b)
 must tc qdisc add dev lo root tbf rate 1mbit burst 16k latency 50ms
 for key in 1 2 3 4; do must of c store put sensors $key "$(head -c 75000 /dev/urandom | base64 -w 0)"; done
 until_true "a round that times out leaves a replica behind" after_rounds are_behind a b
-has "so the writer may not be lost" "$(of a copies | grep '^c ' | xargs)" "c alive no "
+# On this link, the writer may respond too late and count as down, or may just manage to send its writes.
+has_writes() { [ "$(of "$1" store get sensors 1 2 3 4 -o jsonl 2>/dev/null | grep -c '"value":"')" = 4 ]; }
+may_lose=$(of a copies | awk '$1 == "c" { print $3 }')
+[ "$may_lose" = no ] || has_writes a || has_writes b || fail "copies says '$may_lose' to the loss of the only writer"
+ok "so the writer may not be lost"
 
 pullers=(a)
 until_true "a replica catches up on the slow link" after_rounds of a store get sensors 4
