@@ -223,6 +223,7 @@ def test_the_copy_of_a_result_is_what_a_replay_gets(released):
         kept[bool(copies)] += 1
         for copy in copies:
             replayed = released.values.from_tagged(released.json_text.parse_json(text), {})
+            copy = copy.read() if type(copy) is clusterd.json_text.PlainText else copy
             assert describe(copy) == describe(replayed), seed
     assert min(kept[True], kept[False]) > kept.total() // 5
 
