@@ -201,7 +201,8 @@ def released(tmp_path_factory):
     return import_release("a088b1380d170e7056304de1d5c08f271c84efcf", tmp_path_factory.mktemp("sdk"))
 
 
-def test_values_are_written_refused_and_warned_about_as_before(released):
+def test_values_are_written_refused_and_warned_about_as_before(released, monkeypatch):
+    monkeypatch.setattr(clusterd.limits, "check", lambda *_: None)  # That release ignored limits in annotations.
     for seed, value, hint in generated():
         for action in (
             lambda sdk: record(sdk, value)[0],
