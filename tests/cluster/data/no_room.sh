@@ -20,10 +20,29 @@ write_until_it_fails() {
 	ctl --timeout 300ms setting set change_bytes_kept $((2000000 + RANDOM)) >/dev/null 2>&1
 	waits
 }
-fill() {
+# A node that has seen the disk fill up has made a checkpoint, and settings then fit into the blocks that its WAL and its log
+# already have. It also still takes deletions, and 64 of these transactions are half of the log's largest segment.
+printf '{"key": "%01024d", "delete": true}\n' {1..128} | paste -sd, | sed 's/.*/{"then": [&]}/' >"$work/deletions"
+delete_until_it_fails() { # URL
+	local urls=()
+	take_all # a node that is short of space frees some
+	write_until_it_fails && return
+	for _ in {1..64}; do urls+=("$1"); done
+	curl -fs --fail-early -m $((20 * slowness)) -H "Authorization: Bearer $(cat "$data/token")" \
+		-H 'Content-Type: application/json' -d "@$work/deletions" "${urls[@]}" >/dev/null
+	waits
+}
+has_seen_full_disk() { take_all; grep -q -e "no space or inodes" -e "will restart" "$work/node.log"; }
+fill() { # [slowly]
+	local url
+	url=$(sed -n 's/.* http: listening on //p' "$work/node.log" | tail -n 1)
 	: >"$work/node.log"
-	take_all
-	until_true "a write fails, and the daemon says what comes of it" write_until_it_fails
+	if [ $# = 1 ]; then
+		head -c $(($(df -k --output=avail "$data" | tail -n 1) - 4096))K /dev/zero >>"$data/filler"
+		until_true "the node sees the disk fill up" grep -q "nearly full" "$work/node.log"
+		until_true "and sees that it is full" has_seen_full_disk
+	fi
+	until_true "a write fails, and the daemon says what comes of it" delete_until_it_fails "$url/v1/transactions"
 }
 start_has_failed() {
 	take_all # a node that closes its files may leave some room
@@ -41,7 +60,7 @@ cat >"$work/long.flow" <<END
 process Long() -> Int { exec = ["sh", "-c", "touch $work/called; until [ -e $work/enough ]; do sleep 0.1; done; echo 7"] }
 workflow Waits() -> Int { Long() }
 END
-start_node
+start_node --http 127.0.0.1:0
 ctl process register "$work/long.flow" >/dev/null || fail "the workflow is refused"
 instance=$(ctl workflow start Waits)
 job=$(ctl submit /bin/sh -- -c "echo began >>$work/task; while [ -e $work/task ] && [ ! -e $work/enough ]; do sleep 0.1; done")
@@ -53,7 +72,7 @@ may_connect() { stat -c '%a %g' "$data/clusterd.sock"; }
 allowed=$(may_connect)
 
 for round in 1 2; do
-	fill
+	if [ "$round" = 1 ]; then fill slowly; else fill; fi
 	until_true "a start fails, too" start_has_failed
 	until_true "nothing is left of either" holds_nothing
 	has "who asks is told of the disk" "$(ctl --timeout 1s kv get kept 2>&1)" "disk is nearly full"
@@ -79,7 +98,7 @@ same "of a disk with room nothing is said" "$(ctl --timeout 1s kv get kept 2>&1 
 mount -o remount,nr_inodes=500 "$data"
 has "one is full when the node would say so" "$(ctl --timeout 1s kv get kept 2>&1)" "no free inodes"
 mount -o remount,nr_inodes=100000 "$data"
-start_node
+start_node --http 127.0.0.1:0
 fill
 mount -t tmpfs -o size=200m none "$data"
 has_ended() { ! kill -0 "$node" 2>/dev/null; }
