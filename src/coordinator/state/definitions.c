@@ -250,8 +250,8 @@ static int unit_loaded(void *context, uint64_t id, struct slice files_json, stru
 		arena_finish(&arena);
 		return 0;
 	}
-	code = registry_register_at(loading->machine->registry, version, files, file_count, attachments, attachment_count,
-	                            false, &registration, &diagnostics, loading->error);
+	code = registry_load_unit(loading->machine->registry, version, files, file_count, attachments, attachment_count,
+	                          &registration, &diagnostics, loading->error);
 	if (code == 0)
 		registration_finish(&registration);
 	else

@@ -83,6 +83,7 @@ struct checker {
 	struct unit *unit;
 	const struct registry *registry;
 	uint64_t version; /* of the state machine that the cluster runs */
+	bool is_stored;   /* The unit was registered earlier, perhaps by an earlier release. */
 	const struct attachment *attachments;
 	size_t attachment_count;
 	size_t directory_files; /* that directories have added to `files` */

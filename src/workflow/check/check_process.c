@@ -338,6 +338,16 @@ void process_check_heartbeat(const struct setting_context *context)
 	                 "use `timeout`, or run the program as a `pool` or a worker");
 }
 
+static void refuse_limit_by(const struct setting_context *context)
+{
+	const struct syntax_setting *setting = settings_get(context, "limit_by");
+	if (context->checker->version < FEATURE_SETTLED_ENDS || context->checker->is_stored)
+		warn(context, "limit_by", "it divides the limits `concurrency` and `rate`, and neither is set");
+	else if (setting != NULL)
+		diagnostics_error(context->checker->diagnostics, setting->key.span,
+		                  "`limit_by` needs `concurrency` or `rate`; add one of them, or remove it");
+}
+
 static void warn_of_idle(const struct setting_context *context)
 {
 	static const char *const names[] = {"files", "env", "stdout"};
@@ -349,7 +359,7 @@ static void warn_of_idle(const struct setting_context *context)
 		warn(context, "limit_by", "a job starts as soon as a node has the resources for it");
 	}
 	if (settings->job == NULL && settings->concurrency == 0 && settings->rate_count == 0)
-		warn(context, "limit_by", "it divides the limits `concurrency` and `rate`, and neither is set");
+		refuse_limit_by(context);
 	if (settings->exec_count > 0 || settings->job != NULL)
 		return;
 	warn(context, "fatal_exit_codes", "a pool child or worker prevents retries by responding with \"retry\": false");

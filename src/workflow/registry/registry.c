@@ -66,6 +66,7 @@ struct registry {
 	struct unit *released; /* owns the released builds, and the names of projects */
 	struct unit *to_free; /* the rest of their units, until registry_free_released */
 	uint32_t since;
+	bool is_loading; /* in registry_load_unit */
 };
 
 int registry_create(struct registry **ret_registry)
@@ -431,6 +432,7 @@ static int check_unit(struct registry *registry, uint64_t version, struct unit *
 	checker_init(&checker, unit, registry, &found);
 	unit->since = registry->since;
 	checker.version = version;
+	checker.is_stored = registry->is_loading;
 	checker.attachments = attachments;
 	checker.attachment_count = attachment_count;
 	checker.plain_files = *plain_files;
@@ -543,6 +545,17 @@ int registry_register_at(struct registry *registry, uint64_t version, const stru
 {
 	return registry_register_as(registry, version, false, files, file_count, attachments, attachment_count, dry_run,
 	                            ret_registration, diagnostics, error);
+}
+
+int registry_load_unit(struct registry *registry, uint64_t version, const struct source_file *files, size_t file_count,
+                       const struct attachment *attachments, size_t attachment_count,
+                       struct registration *ret_registration, struct buffer *diagnostics, struct error *error)
+{
+	registry->is_loading = true;
+	int result = registry_register_at(registry, version, files, file_count, attachments, attachment_count, false,
+	                                  ret_registration, diagnostics, error);
+	registry->is_loading = false;
+	return result;
 }
 
 void registry_set_project(struct registry *registry, const struct definition *newest, struct slice project, bool pruned)

@@ -336,7 +336,7 @@ static void settings_that_cannot_work_warn(void **state)
 	assert_said("process Q() -> () { heartbeat = 1s }  process R = Q { exec = [\"e\"] }", silent);
 	assert_said("process Q() -> () { exec = [\"e\"] }  workflow W() -> () { Q() with { heartbeat = 1s } }", silent);
 	assert_said("process Q() -> () { pool = [\"e\"]  heartbeat = 1s }", "");
-	assert_said("process Q(x: Text) -> () { limit_by = x }", "`limit_by` does nothing here");
+	assert_said("process Q(x: Text) -> () { limit_by = x }", "error: `limit_by` needs `concurrency` or `rate`");
 	assert_said("process Q(x: Text) -> () { limit_by = x  rate = \"1/s\" }", "");
 }
 
