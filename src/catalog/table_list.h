@@ -94,6 +94,7 @@
 	HASHED("topic", "id", "Topics and their schemas") \
 	HASHED("publication", "id", "Published topics and partitions", "publisher") \
 	HASHED("subscription", "id", "Subscriptions to topics", "subscriber") \
+	HASHED("abandoned_child", "process", "Workflows that have ended without awaiting a child") \
 	HASHED("unhandled_signal", "process", "Workflows that have completed without handling a signal") \
 	HASHED("personal_settings", "name, version", "Settings of personal jobs") \
 	HASHED("personal_input", "name", "Scripts, arguments and variables of personal jobs, encrypted") \

@@ -53,9 +53,14 @@ static void take_stored(void *context, const struct problem_row *row)
 static void take_failed_instance(void *context, const struct catalog_failures *instance)
 {
 	struct look *look = context;
+	struct buffer obstacle = BUFFER_EMPTY;
+	struct error ignored;
 	look->workflow.id = instance->id;
 	look->workflow.error = instance->error;
-	rule_workflow(&look->found, &look->workflow);
+	/* If the catalog fails, the next query of this look reports that. */
+	machine_retry_obstacle(look->node->machine, instance->id, &obstacle, &ignored);
+	rule_workflow(&look->found, &look->workflow, obstacle.size == 0);
+	buffer_finish(&obstacle);
 }
 
 /* There is no problem once all the failed instances have been retried or deleted. */
@@ -94,6 +99,16 @@ static void take_unhandled(void *list, struct slice workflow, uint64_t instance,
 	            "workflow %" PRIu64
 	            " has ended without handling a signal that it had accepted; such signals so far: %" PRIu64,
 	            instance, signals)
+		->instance = instance;
+}
+
+static void take_abandoned(void *list, struct slice workflow, uint64_t instance, uint64_t children)
+{
+	problem_add(
+		list, PROBLEM_CHILD_ABANDONED, workflow,
+		"workflow %" PRIu64
+		" has ended or restarted without awaiting a child, which cancelled it; such children so far: %" PRIu64,
+		instance, children)
 		->instance = instance;
 }
 
@@ -180,6 +195,8 @@ static int find_all(struct look *look)
 		code = find_kept_failures(node, &look->found);
 	if (code == 0)
 		code = catalog_unhandled_since(node->catalog, since, take_unhandled, &look->found);
+	if (code == 0)
+		code = catalog_abandoned_since(node->catalog, since, take_abandoned, &look->found);
 	if (code == 0) /* Workflows are counted by the minute. */
 		code = catalog_failed_workflows(node->catalog, since - since % 60000, take_failed_workflow, look);
 	if (code == 0 && look->receiver.size != 0)

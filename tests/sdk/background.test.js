@@ -43,13 +43,12 @@ test("errors that the function handles are not reported", async () => {
 
 test("a step that the end of the function cuts off is reported", async () => {
   const log = await logOf(async (ctx) => {
-    const cleanUp = (error) => ctx.run("undo", () => {}).then(() => Promise.reject(error));
-    await Promise.all([failing(ctx).catch(cleanUp), failing(ctx)]);
+    await Promise.all([ctx.run("slow", () => assert.fail(), { backoffMs: 60_000 }), failing(ctx)]);
   });
-  assert.match(log, /^warning: the function ended without waiting for the step undo/);
+  assert.match(log, /^warning: the function ended without waiting for the step slow/);
 });
 
-test("the clean-up of a generator runs, or is reported if nothing waits for it", async () => {
+test("the clean-up of a generator runs, even if nothing waits for it", async () => {
   async function* pages(ctx) {
     try {
       yield 1;
@@ -62,12 +61,13 @@ test("the clean-up of a generator runs, or is reported if nothing waits for it",
     for await (const page of pages(ctx)) return page;
   });
   assert.deepEqual([await closed.result(), closed.cluster.attempts, closed.log], [1, ["close"], ""]);
-  const log = await logOf(async (ctx) => {
+  const forgotten = startFunction(async (ctx) => {
     const generator = pages(ctx);
     await generator.next();
     void generator.return();
   });
-  assert.match(log, /^warning: the step close does not run/);
+  await forgotten.result();
+  assert.deepEqual([forgotten.cluster.attempts, forgotten.log], [["close"], ""]);
 });
 
 test("an error in the loser of a race is reported", async () => {

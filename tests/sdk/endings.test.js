@@ -107,3 +107,103 @@ test("a step's NonRetryableError matches its classes, and any other error only S
   const ofPython = recorded("at book\nNot retried, as an instance of: shop.BookingError errors.NonRetryableError");
   assert.deepEqual([matches(ofPython).length, ofPython.traceback], [3, "at book"]);
 });
+
+async function steps(ctx, ...names) {
+  for (const name of names) await ctx.run(name, () => {});
+}
+
+test("a background task goes on after the return", async () => {
+  const worker = new Worker();
+  const mail = worker.workflow("Mail", (ctx) => steps(ctx, "mail"));
+  const body = async (ctx) => {
+    void (async () => {
+      for (;;) {
+        await steps(ctx, await ctx.signal("paid"), "book");
+        await ctx.start(mail, {}, { detached: true });
+      }
+    })();
+    await ctx.signal("end");
+    ["a", "b"].forEach(async (name) => {
+      await null;
+      await steps(ctx, name, name);
+      await ctx.sleep(0);
+      await steps(ctx, "after a sleep");
+    });
+    void ctx.sleep(0).then(() => steps(ctx, "reminder"));
+  };
+  const instance = startFunction(body, { worker });
+  instance.signal("paid", "check");
+  instance.signal("end");
+  await instance.result();
+  await instance.cluster.advance();
+  assert.deepEqual(instance.cluster.attempts.toSorted(), ["a", "a", "b", "b", "book", "check", "mail"]);
+});
+
+test("the loser of a race does not go on", async () => {
+  const order = (ctx) => steps(ctx, "charge", "ship");
+  const losers = [
+    order,
+    (ctx) => Promise.all([order(ctx), order(ctx)]),
+    (ctx) => Promise.allSettled([order(ctx), ctx.signal("never")]),
+    (ctx) => order(ctx).finally(() => steps(ctx, "release")),
+    async (ctx) => {
+      for (;;) await order(ctx).catch(() => {});
+    },
+  ];
+  for (const loser of losers)
+    for (const race of ["race", "any"]) {
+      const instance = startFunction((ctx) => Promise[race]([loser(ctx), "won"]));
+      assert.deepEqual([await instance.result(), new Set(instance.cluster.attempts)], ["won", new Set(["charge"])]);
+    }
+});
+
+test("a task that cannot go on fails the instance", async () => {
+  const ends = [
+    [/reached ship after ctx.restart.*await the task/, (ctx, task) => (task.catch(() => {}), ctx.restart({}))],
+    [/reached ship after the end.*await the task/, (ctx) => Promise.race([ctx.sleep(1000).then(() => {}), 1])],
+    [/Invoice failed/, () => {}],
+  ];
+  for (const [expected, end] of ends) {
+    const bill = (ctx) => steps(ctx, "charge", "ship").finally(() => ctx.start("Invoice", {}, { detached: true }));
+    await assert.rejects(startFunction(async (ctx) => end(ctx, bill(ctx))).result(), expected);
+  }
+});
+
+test("Promise.any in a function gives the first value, or all errors", async () => {
+  const instance = startFunction(async (ctx) => {
+    const errors = (entrants) => Promise.any(entrants).catch((error) => error.errors.map(({ step }) => step));
+    const late = ctx.sleep(10).then(() => charge(ctx, "a"));
+    return [await errors([late, charge(ctx, "b")]), await errors([]), await errors([late, ctx.run("c", () => 1)])];
+  });
+  assert.deepEqual(await instance.result(), [["a", "b"], [], 1]);
+});
+
+test("an error waits for the steps of its handler", async () => {
+  for (const cancels of [false, true]) {
+    const instance = startFunction(async (ctx) => {
+      slow(ctx);
+      try {
+        await (cancels ? ctx.sleep(60_000) : charge(ctx));
+      } catch (error) {
+        ctx.run("refund", ({ attempt }) => assert.ok(attempt > 1));
+        throw cancels ? error : new Error("sold out");
+      }
+    });
+    instance.cancel({ delayMs: 10_000 });
+    await assert.rejects(instance.result(), cancels ? { state: "cancelled" } : /sold out/);
+    const attempts = instance.cluster.attempts.filter((name) => name !== "charge");
+    assert.deepEqual(attempts, ["slow", "refund", "refund"]);
+  }
+});
+
+test("a cancellation hides no refused start and no failed clean-up", async () => {
+  const cases = { start: /Missing failed/, undo: /undo failed/, step: { state: "cancelled" } };
+  for (const [kind, expected] of Object.entries(cases)) {
+    const instance = startFunction(async (ctx) => {
+      void (kind === "start" ? ctx.start("Missing", {}, { detached: true }) : charge(ctx));
+      await ctx.sleep(60_000).finally(() => kind === "undo" && void charge(ctx, "undo"));
+    });
+    instance.cancel({ delayMs: 10_000 });
+    await assert.rejects(instance.result(), expected);
+  }
+});

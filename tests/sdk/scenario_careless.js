@@ -49,6 +49,8 @@ worker.workflow("Careless", async (ctx, { rounds: [actions, ...rounds], received
     const [operation] = await begin(ctx, action);
     if (use === "await" || use === "race")
       await caught(read(use === "await" ? operation : ctx.race([operation, ctx.sleep(10)])), StepError);
+    else if (use === "task" && kind === "step" && rounds.length === 0)
+      void operation.then(() => ctx.run("next", () => work(`${action.label}/next`, false), persistent));
     else if (use === "task") void caught(read(operation), CancelledError);
     else if (use === "cancel") {
       await ctx.sleep(20);

@@ -59,12 +59,18 @@ async def careless(ctx: clusterd.Context, rounds: list[Any], received: list[str]
             if (item := await operation) is not None:
                 received.append(item)
 
+    async def go_on(operation: Any, label: str) -> None:
+        await operation
+        await ctx.run(label, work, label, False, **PERSISTENT)
+
     for action in rounds[0]:
         kind, use = action["kind"], action["use"]
         [operation] = await begin(ctx, kind, action["label"], action["fails"], action["sink"])
         if use in ("await", "race"):
             with contextlib.suppress(clusterd.StepError):
                 await read(operation if use == "await" else ctx.race(operation, ctx.sleep(0.01)))
+        elif use == "task" and kind == "step" and not rounds[1:]:
+            asyncio.create_task(go_on(operation, action["label"] + "/next"))
         elif use == "task":
             asyncio.create_task(read(operation))
         elif use == "cancel":

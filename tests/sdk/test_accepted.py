@@ -66,6 +66,8 @@ def faults_of(case: Case, process: WorkerProcess, errands: Counter[str], sunk: C
     if not isinstance(result, list):
         return [f"it has failed: {result}"]
     steps = set(case.labels(("step",), ("await", *UNSEEN), False))
+    last = {each["label"] for each in case.rounds[-1]}  # There, a task has a second step.
+    steps.update(f"{each}/next" for each in last.intersection(case.labels(("step",), ("task",), False)))
     faults = [f"{each} was cut off" for each in steps.difference(process.labels(case.id))]
     for counts, kinds in (errands, ("detached", "keyed")), (sunk, ("send",)):
         faults += [f"{each} came {counts[each]} times" for each in case.labels(kinds, USES, False) if counts[each] != 1]

@@ -71,8 +71,7 @@ def test_an_unread_signal_returns_or_is_reported():
         return wait.cancel() or wait.result()
 
     assert with_signals(deadline, "a") == ("a1", "")
-    result, log = with_signals(task, *"ba")
-    assert result == "b1" and "warning: the signal a " in log
+    assert with_signals(task, *"ba") == ("b1", "")  # The cluster reports the other.
     assert with_signals(read, "a") == ("a1", "")
 
 
@@ -84,7 +83,7 @@ async def branch(ctx, *names):
             await ctx.run(name, int)
 
 
-def test_a_clean_up_that_the_end_cuts_off_is_reported():
+def test_the_end_waits_for_a_clean_up():
     async def race(ctx):
         await ctx.race(branch(ctx, "release", "report"), ctx.sleep(1))
         return ctx.interrupted
@@ -92,13 +91,13 @@ def test_a_clean_up_that_the_end_cuts_off_is_reported():
     async def gather(ctx):
         await asyncio.gather(branch(ctx, "a"), branch(ctx, "b", "c"))
 
-    result, log = with_signals(race)
-    assert result == ["use"] and "release" not in log and "report did not run" in log
-    instance = Simulation().start(gather)
-    instance.cancel(after=1)
+    test = Simulation()
+    assert (test.run(race), test.steps) == (["use"], ["use", "release", "report"])
+    test = Simulation()
+    test.cancel(after=1)
     with pytest.raises(clusterd.WorkflowError, match="cancelled"):
-        instance.result()
-    assert "cut off the clean-up at " in instance.log
+        test.run(gather)
+    assert sorted(test.steps) == ["a", "b", "c", "use", "use"]
 
 
 def test_only_a_clean_up_waits_for_cancelled_attempts():

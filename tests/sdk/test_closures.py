@@ -209,7 +209,7 @@ def test_the_error_of_a_background_task_is_logged_at_once():
     assert instance.state == "running" and instance.log.count("KeyError: 'sku'") == 1
 
 
-def test_a_task_that_is_created_just_before_the_return_begins():
+def test_a_task_that_is_created_just_before_the_return_runs():
     done = []
 
     async def workflow(ctx):
@@ -219,7 +219,7 @@ def test_a_task_that_is_created_just_before_the_return_begins():
 
         asyncio.create_task(receipt())
 
-    assert "file did not run" in outcome(workflow)[1] and done == ["mail"]
+    assert (outcome(workflow)[1], done) == ("", ["mail", "file"])
 
 
 def test_a_step_that_a_task_reaches_after_the_end_is_reported():

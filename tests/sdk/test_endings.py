@@ -114,3 +114,104 @@ def test_a_cancellation_ends_the_wait_for_a_step() -> None:
         test.run(workflow, False)
     test.cancel(after=1)
     assert test.run(workflow, True) == "undone"
+
+
+async def steps(ctx: Any, *names: str) -> None:
+    for name in names:
+        await asyncio.wait_for(ctx.run(name, int), 60)
+
+
+def test_a_background_task_goes_on_after_the_return() -> None:
+    async def mail(ctx: Any) -> None:
+        await ctx.run("mail", int)
+
+    async def workflow(ctx: Any) -> None:
+        queue: asyncio.Queue[str] = asyncio.Queue()
+
+        async def handle() -> None:
+            while True:
+                await steps(ctx, await ctx.signal("paid"), "book")
+                await ctx.start(mail, detached=True)
+
+        async def consume() -> None:
+            await steps(ctx, await queue.get())
+            await ctx.sleep(0)
+            await steps(ctx, "after a sleep")
+
+        async def remind() -> None:
+            await ctx.sleep(60)
+            await steps(ctx, "reminder")
+
+        asyncio.create_task(handle())
+        asyncio.create_task(consume())
+        asyncio.create_task(remind())
+        await ctx.signal("end")
+        queue.put_nowait("queued")
+        ctx.run("slow", lambda: 1 / (test.steps.count("slow") - 1), backoff=100)
+
+    test = Simulation()
+    instance = test.start(workflow)
+    instance.signal("paid", "check")
+    instance.signal("end")
+    instance.result()
+    test.advance(1)
+    assert sorted(test.steps) == ["book", "check", "mail", "queued", "slow", "slow"]
+
+
+def test_the_loser_of_a_race_does_not_go_on() -> None:
+    async def workflow(ctx: Any) -> None:
+        async def nested() -> None:
+            await asyncio.gather(asyncio.wait_for(steps(ctx, "charge", "ship"), 60))
+
+        losers = [asyncio.create_task(steps(ctx, "charge", "ship")), asyncio.create_task(nested())]
+        await asyncio.wait([*losers, asyncio.create_task(asyncio.sleep(0))], return_when=asyncio.FIRST_COMPLETED)
+
+    test = Simulation()
+    test.run(workflow)
+    assert set(test.steps) == {"charge"}
+
+
+def test_a_task_that_cannot_go_on_after_a_restart_fails_the_instance() -> None:
+    async def workflow(ctx: Any) -> None:
+        asyncio.create_task(steps(ctx, "charge", "ship"))
+        await asyncio.sleep(0)
+        await ctx.restart()
+
+    with pytest.raises(clusterd.WorkflowError, match="reached ship after ctx.restart.*await or cancel"):
+        Simulation().run(workflow)
+
+
+@pytest.mark.parametrize("cancels", [False, True])
+def test_an_error_waits_for_the_steps_of_its_handler(cancels: bool) -> None:
+    async def workflow(ctx: Any) -> None:
+        ctx.run("parallel", lambda: 1 / 0, backoff=1000)
+        try:
+            await (ctx.sleep(60) if cancels else ctx.run("ship", decline))
+        except BaseException:
+            ctx.run("refund", int)
+            raise
+
+    test = Simulation()
+    test.cancel(after=10)
+    with pytest.raises(clusterd.WorkflowError, match="cancelled" if cancels else "ship failed"):
+        test.run(workflow)
+    assert (test.steps.count("parallel"), test.steps[-1]) == (1, "refund")
+
+
+@pytest.mark.parametrize("kind, expected", [("start", "other arg"), ("undo", "undo failed"), ("step", "cancelled")])
+def test_a_cancellation_hides_no_refused_start_and_no_failed_clean_up(kind: str, expected: str) -> None:
+    async def invoice(ctx: Any, number: int) -> None:
+        pass
+
+    async def workflow(ctx: Any) -> None:
+        for number in 1, 2:
+            ctx.start(invoice, number, key="k", detached=True) if kind == "start" else ctx.run("step", decline)
+        try:
+            await ctx.sleep(60)
+        finally:
+            ctx.run("undo", decline if kind == "undo" else int)
+
+    test = Simulation()
+    test.cancel(after=10)
+    with pytest.raises(clusterd.WorkflowError, match=expected):
+        test.run(workflow)

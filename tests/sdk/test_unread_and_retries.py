@@ -145,3 +145,88 @@ def test_a_fork_gets_a_signal_that_its_origin_took_and_did_not_read():
         fork = node.client.fork(origin)
         node.client.signal(fork, "go")
         assert node.client.wait(fork, 20) == 9
+
+
+def test_a_signal_is_reported_if_only_the_unread_result_of_a_task_has_it() -> None:
+    worker = clusterd.Worker()
+
+    @worker.workflow
+    async def inbox(ctx: Any) -> None:
+        async def take(name: str) -> Any:
+            return [await ctx.signal(name)]
+
+        async def handle() -> Any:
+            return await ctx.run("book", str, await ctx.signal("handled"))
+
+        read, _ = asyncio.create_task(take("read")), asyncio.create_task(handle())
+        winner, loser = asyncio.create_task(take("winner")), asyncio.create_task(ctx.signal("loser"))
+        asyncio.create_task(take("forgotten"))
+        await ctx.signal("end")
+        await ctx.race(winner, loser)
+        await read
+
+    with Node() as node:
+        node.serve(worker)
+        number = node.client.start(inbox)
+        for name in "read", "handled", "winner", "loser", "forgotten", "end":
+            node.client.signal(number, name, 1)
+        node.client.wait(number, 60)
+        rows = node.client.sql("SELECT detail ->> 'name' AS name FROM pi_history WHERE kind = 'signal_unhandled'")
+        assert sorted(row["name"] for row in rows) == ["forgotten", "loser"]
+        until(lambda: node.client.sql("SELECT 1 FROM problem WHERE kind = 'signal_unhandled'"))
+
+
+def test_a_child_that_the_end_cancels_is_reported_unless_it_was_given_up() -> None:
+    worker = clusterd.Worker()
+
+    @worker.workflow
+    async def mail(ctx: Any) -> None:
+        await ctx.signal("never")
+
+    @worker.workflow
+    async def order(ctx: Any) -> None:
+        async def send() -> None:
+            await ctx.start(mail)
+
+        forgotten = ctx.start(mail)
+        ctx.start(mail, detached=True)
+        ctx.start(mail).cancel()
+        ctx.start(mail).stop()
+        racers = [ctx.start(mail), asyncio.create_task(send()), forgotten.id()]
+        await asyncio.wait(racers, return_when=asyncio.FIRST_COMPLETED)
+
+    with Node() as node:
+        node.serve(worker)
+        node.client.run(order)
+        assert node.client.sql("SELECT ref FROM pi_history WHERE kind = 'child_warning'") == [{"ref": 1}]
+        [problem] = until(lambda: node.client.sql("SELECT subject, cause FROM problem WHERE kind = 'child_abandoned'"))
+        assert problem["subject"] == "Order" and problem["cause"].endswith(": 1")
+
+
+def test_a_retry_that_would_not_repeat_the_caught_failure_is_refused() -> None:
+    worker, fixed = clusterd.Worker(), {}
+
+    @worker.workflow
+    async def trip(ctx: Any, raises: bool) -> Any:
+        try:
+            return await ctx.run("book", lambda: fixed["step"], retries=0)
+        except clusterd.StepError:
+            await ctx.run("alert", int)
+        if raises:
+            raise ValueError("no booking")
+        return fixed["bug"]
+
+    with Node() as node:
+        client = node.client
+        node.serve(worker)
+        buggy = client.start(trip, False)
+        until(lambda: client.count(state="failed") == 1)
+        raising = client.start(trip, True)
+        until(lambda: client.count(state="failed") == 2)
+        remedies = "SELECT remedy FROM problem WHERE kind = 'workflow_failing' AND instance = ?1"
+        assert "would be refused" in until(lambda: client.sql(remedies, raising))[0]["remedy"]
+        fixed.update(step="booked", bug="fixed")
+        with pytest.raises(clusterd.APIError, match="would fail again.*fork --from 1`.*retry --force"):
+            client.retry(raising)
+        client.retry(buggy)
+        assert (client.wait(buggy), client.wait(client.fork(raising, from_ref=1))) == ("fixed", "booked")

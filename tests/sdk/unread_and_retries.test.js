@@ -101,3 +101,58 @@ test("a dropped signal is reported, and a retry is refused only after a handler"
     await until(async () => (await client.sql("SELECT 1 FROM problem WHERE kind = 'signal_unhandled'")).length);
   });
 });
+
+test("a signal is reported if only the unread result of a loser has it", async (t) => {
+  const node = await startNode();
+  t.after(() => node.stop());
+  const { client } = node;
+  const worker = new Worker({ client });
+  worker.workflow("Inbox", async (ctx) => {
+    const take = (name) => ctx.signal(name).then((value) => ({ value }));
+    const [awaited, raced] = [take("awaited"), take("raced")];
+    const handled = ctx.signal("handled").then((value) => void ctx.log(value));
+    await Promise.race([awaited, raced, handled, take("then"), (async () => await ctx.signal("async"))(), null]);
+    await ctx.signal("end");
+    return [await awaited, await Promise.any([raced])];
+  });
+  await worker.register();
+  await serving(worker, async () => {
+    const id = await client.start("Inbox");
+    for (const name of ["awaited", "raced", "handled", "then", "async", "end"]) await client.signal(id, name, 1);
+    await client.wait(id);
+    const rows = await client.sql("SELECT detail ->> 'name' AS name FROM pi_history WHERE kind = 'signal_unhandled'");
+    assert.deepEqual(rows.map(({ name }) => name).sort(), ["async", "then"]);
+  });
+});
+
+test("an abandoned child is reported, and a retry that would have no effect is refused", async (t) => {
+  const node = await startNode();
+  t.after(() => node.stop());
+  const { client } = node;
+  const worker = new Worker({ client });
+  let fixed;
+  const mail = worker.workflow("Mail", (ctx) => ctx.signal("never"));
+  worker.workflow("Order", async (ctx) => {
+    const forgotten = ctx.start(mail);
+    ctx.start(mail, {}, { detached: true });
+    await Promise.race([ctx.start(mail), (async () => await ctx.start(mail))(), forgotten.id()]);
+    ctx.start(mail).cancel();
+  });
+  worker.workflow("Trip", async (ctx, { throws }) => {
+    await ctx.run("book", () => assert.fail(), { retries: 0 }).catch(() => ctx.run("alert", () => {}));
+    if (throws) throw new Error("no booking");
+    return fixed.result;
+  });
+  await worker.register();
+  await serving(worker, async () => {
+    await client.run("Order");
+    assert.deepEqual(await client.sql("SELECT ref FROM pi_history WHERE kind = 'child_warning'"), [{ ref: 1 }]);
+    const [buggy, throwing] = await Promise.all(
+      [false, true].map((throws) => client.run("Trip", { throws }).catch((error) => error.instance)),
+    );
+    fixed = { result: 1 };
+    await assert.rejects(client.retry(throwing), /would fail again.*fork --from 1`/);
+    await client.retry(buggy);
+    assert.equal(await client.wait(buggy), 1);
+  });
+});

@@ -626,6 +626,7 @@ class Context:
         """Continues this instance from the start of the function, with these arguments and an empty journal.
 
         Queued signals stay. Like a return, it waits for the open steps, and cancels the children that are not detached.
+        A task that begins a further step then fails the instance.
         If the instance's cancellation is waiting, that is raised instead.
 
         Returns:

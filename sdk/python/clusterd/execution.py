@@ -16,11 +16,11 @@ import hashlib
 import weakref
 from typing import Any, Callable, Iterator, Mapping, NamedTuple, Sequence
 
-from . import decoding, defaults, failures, mistakes, retrying
+from . import asyncio_private, closing, decoding, defaults, failures
 from .asyncio_private import running_loop
 from .calls import running_call
 from .cancellation import Cancellation
-from .closing import Closing, note_source
+from .closing import EFFECTS, Closing
 from .comparison import Comparison, dropped_member
 from .context import Context
 from .definitions import Definition
@@ -28,14 +28,14 @@ from .errors import Blocked, NondeterminismError, describe, storable
 from .json_text import PlainText, encode, encode_value
 from .limits import enforcing
 from .logs import Log, current_log
-from .loop import Loop, Task, handling, nondeterminism, note_handling
+from .loop import Loop, handled_error, handling, nondeterminism, note_handling
 from .messages import checked_message
 from .middleware import around_workflow
 from .mismatches import CLIENT_WRITE, calling_line, label, waiting_line
 from .operations import Operation, Wait, encode_command
 from .records import ATOMS
 from .requests import Request
-from .retrying import FAILED_AT, Aftermath
+from .retrying import Aftermath
 from .roundtrip import to_checked_json
 from .settings import InitialDecimals
 from .streams import Written
@@ -45,7 +45,6 @@ from .watchdog import Interrupted, Watch
 
 Entry = Mapping[str, Any]
 
-EFFECTS = ("run", "call", "start", "send", "ask")
 TRACED = ("start", "send", "ask")
 WARNINGS = 100
 
@@ -71,9 +70,9 @@ class Execution:
         "doubts", "notes", "misfit", "comparison", "cancelled", "interrupted",
         "may_start", "unconfirmed", "users", "schedule", "_recorded", "_optional", "first_deliveries", "_cancellation",
         "has_journal", "_cancel_comes", "_stopped_seq", "_moved_on", "_early", "_overtaken_at", "_rehearsal",
-        "_stretch", "_first_ref", "next_ref", "_started_ms", "_settled", "_draws", "_last_draw", "_seed", "source",
-        "_changes", "_main", "_blocked", "_warned", "_finished", "_must_unwind", "_aftermath",
-        "_closing", "__weakref__",
+        "_stretch", "_first_ref", "next_ref", "_started_ms", "settled", "_draws", "_last_draw", "_seed", "source",
+        "_changes", "_main", "_blocked", "_warned", "_finished", "_must_unwind", "aftermath",
+        "_closing", "withheld", "__weakref__",
     )
 
     def __init__(self, definition: Definition, instance: int, journal: Sequence[Entry] = ()) -> None:
@@ -85,6 +84,7 @@ class Execution:
         self.taken: dict[int, Wait[Any]] = {}  # The waits with a signal that the function has not received.
         self.kept: dict[int, Any] = {}  # The results of runs, from their answer until their outcome.
         self.abandoned: list[Wait[Any]] = []  # Those of them that it has just cancelled.
+        self.withheld: list[int] = []  # The waits that have taken a signal after the function's end.
         self.stopped: set[int] = set()  # The refs of the children that it has asked to cancel.
         self.invoked: dict[str, Definition] = {}  # The functions that it has called or started.
         self.after = 0  # What the function did up to this outcome is recorded already.
@@ -134,7 +134,7 @@ class Execution:
         self._overtaken_at: int | None = None  # The next ref at the first outcome that has overtaken it.
         self._rehearsal: Execution | None = None
         self._stretch: Watch | None = None
-        self._first_ref = self.next_ref = self._started_ms = self._settled = self._draws = 0
+        self._first_ref = self.next_ref = self._started_ms = self.settled = self._draws = 0
         self._last_draw = 0  # The number of the last random value since the previous operation.
         self._seed = self.source = ""
         self._changes: dict[str, bool] = {}
@@ -143,7 +143,7 @@ class Execution:
         self._warned: set[str] = set()
         self._finished = False  # The function itself has ended, in a new outcome.
         self._must_unwind = False
-        self._aftermath: Aftermath | None = None
+        self.aftermath: Aftermath | None = None
         self._closing: Closing | None = None
 
     # For the driver
@@ -221,15 +221,15 @@ class Execution:
             self.cancelled, self.may_start, self._cancel_comes = True, False, False
             self.interrupted += outcome.get("interrupted", [])
             if self._closing and self._main and self._main.done():
-                self.end("cancelled", {})
+                self._closing = self._closing.interrupt(self)
             elif self._main is not None:
                 if self._closing:  # A restart gives way, so that the function can clean up.
                     self._closing = None
-                    self._cancel_waits()
+                    closing.cancel_waits(self)
                 self._main.cancel()
         elif outcome["ref"] >= self.next_ref:
             raise self._mismatch(self._recorded.get(outcome["ref"]), f"waits at {waiting_line(self._main)}")
-        elif outcome["ref"] in self.open and not (self._closing and self.open[outcome["ref"]].op == "signal"):
+        elif outcome["ref"] in self.open and not (self._closing and closing.withholds(self, outcome)):
             self._resolve(self.open.pop(outcome["ref"]), outcome)
         self.loop.run_until_idle()
         for operation in begun:
@@ -237,8 +237,8 @@ class Execution:
                 self.warn(f"the cancellation stopped \"{operation.name}\" before it began")
         while self.abandoned:
             self.abandoned.pop(0).leave_unread()
-        if self._closing and not self.ended and self._closing.is_due(self):
-            self._closing.end(self)
+        if self._closing and not self.ended:
+            asyncio_private.run_as(self.loop, functools.partial(self._closing.end_if_due, self))
         self._report_tasks()
 
     def conclude(self) -> None:
@@ -268,7 +268,7 @@ class Execution:
         """Forgets the first commands, which have been put in an answer."""
         for command in self.commands[:count]:
             if command.op == "cancel":
-                self._settled = max(self._settled, command.seq)
+                self.settled = max(self.settled, command.seq)
         del self.commands[:count]
         self.may_start = not self.cancelled and (self.may_start or not self.commands)
 
@@ -364,16 +364,16 @@ class Execution:
                 ctx = Context(self)
                 function = functools.partial(self.definition.function, ctx, **arguments)
                 value, text = self._encode_result(await around_workflow(self.definition.middleware, ctx, function))
-                if self.loop.has_unstarted_tasks():  # The end then waits for their first steps.
-                    await asyncio.sleep(0)
             finally:
-                await self._close_generators()
+                await closing.close_generators(self)
             self._finish("return", {"value": value}, b'{"op":"return","value":%b}' % text)
         except (Interrupted, GeneratorExit):
             pass
         except BaseException as error:
             if isinstance(error, asyncio.CancelledError) and self.cancelled:
-                self.end("cancelled", {})
+                self._closing = Closing(self, "cancelled", {})
+            elif any(each.handles for each in self.open.values()):
+                self._closing = Closing(self, "fail", {}, error=error)
             else:
                 self.fail(error)
 
@@ -388,34 +388,18 @@ class Execution:
         except (TypeError, ValueError, RecursionError) as error:
             raise TypeError(f"the result of {name} cannot be stored: {error}") from None
 
-    async def _close_generators(self) -> None:
-        for generator in () if self.ended else self.loop.abandoned_generators():
-            before = self.next_ref
-            await generator.aclose()
-            if self.next_ref != before:
-                for ref in range(before, self.next_ref):
-                    note_handling(self.loop, ref)
-                self.warn(f"the generator {generator.__name__} was left unfinished, so its clean-up waited for the "
-                          "end of the function; call its aclose(), or use contextlib.aclosing")
-
     def fail(self, error: BaseException) -> None:
         if self.ended:
             return
         # Failing cancels what is open anyway, and a retry can undo that.
-        self.commands = [each for each in self.commands if each.op != "cancel" or each.seq <= self._settled]
-        more = retrying.members(error, self._aftermath, self._settled)
-        if unread := [ref for ref, wait in self.taken.items() if wait.request is None]:
-            more = {**more, "unread": unread}
-        if self.is_cluster_old:
-            more = {"compensated": more["compensated"] or getattr(error, FAILED_AT, self.seq + 1) <= self._settled}
-        self.end("fail", {**describe(error), "settled": self._settled, **more, **failures.members_of(error)})
+        self.commands = [each for each in self.commands if each.op != "cancel" or each.seq <= self.settled]
+        self.end("fail", closing.failure_members(self, error))
 
     def _finish(self, op: str, members: Mapping[str, Any], text: bytes = b"") -> None:
         """Like `end`, but first settles what the function has begun."""
         if not self.ended and not self._closing:
-            closing = Closing(self, op, members, text) if self.open or self.loop.unseen_errors() else None
-            if closing and (not closing.is_due(self) or self.loop.unseen_errors()):
-                self._closing = closing
+            if self.open or self.loop.has_other_tasks() or self.loop.unseen_errors():
+                self._closing = Closing(self, op, members, text)
             else:
                 self.end(op, members, text)
 
@@ -424,29 +408,14 @@ class Execution:
         if not self.ended:
             text = text or encode_value({"op": op, **members})
             self._finished = True
-            if self.open:
-                mistakes.report_clean_ups(self)
-            for wait in [each for each in self.taken.values() if each.observed and op != "fail"]:
-                wait.leave_unread()
-            if op == "restart":
-                self._cancel_waits()
-            elif (self.open or self.taken) and op != "fail":
-                self._release_signals()
+            if (self.open or self.taken or self.loop.carriers) and op != "fail":
+                closing.release_signals(self, op)
             self.commands.append(Command(op, 0, self.seq, text))
             self.ending = {"op": op, **members}
             self._halt()
 
-    def _cancel_waits(self) -> None:
-        for operation in [each for each in self.open.values() if each.op == "signal"]:
-            operation.cancel()
-        for wait in reversed([each for each in self.taken.values() if not each.observed]):
-            wait.give_back()
-
-    def _release_signals(self) -> None:
-        """Tells the cluster which signals the function has never received, so that they can go to a new instance."""
-        waits = [each for each in self.open.values() if each.op == "signal" and each.issued_seq < self.seq]
-        for wait in [*waits, *reversed(self.taken.values())]:
-            self.commands.append(Command("cancel", wait.ref, self.seq, encode({"op": "cancel", "ref": wait.ref})))
+    def send_cancel(self, ref: int) -> None:
+        self.commands.append(Command("cancel", ref, self.seq, encode({"op": "cancel", "ref": ref})))
 
     def _resolve(self, operation: Operation[Any], outcome: Entry) -> None:
         error: BaseException
@@ -496,10 +465,9 @@ class Execution:
             error = failures.operation_error(operation, failure, self.definition.scope)
             if failure["cause"] == "timeout":
                 self._note_interrupted(operation)
-            note_source(error, operation)
             self.loop.note_failure(operation)
-            setattr(error, FAILED_AT, self.seq)
-            self._aftermath = self._aftermath or Aftermath()
+            self.aftermath = self.aftermath or Aftermath()
+            self.aftermath.note_failure(error, operation, self.seq)
         operation.set_exception(error)
 
     def _note_interrupted(self, operation: Operation[Any]) -> None:
@@ -557,12 +525,13 @@ class Execution:
         operation = kind(self, op, name)
         operation.cleans_up, operation.issued_seq, operation.issued_ms = cleans_up, self.seq, self.time_ms
         operation.works = op in ("run", "call", "start") and not members.get("detached")
+        operation.handles = cleans_up or (not self.ended and handled_error(self.loop) is not None)
         self._moved_on = self._moved_on or (operation.works and not cleans_up and not handles)
         if waits and self.seq > self.after:
             self.may_start = False
         if op == "signal":
             operation.members = members
-        if not self.ended and (not self._closing or op == "changed"):
+        if not self.ended and (not self._closing or self._closing.admits(self, operation)):
             self._open(operation, text)
         elif (self._finished or self._closing) and op in EFFECTS:
             self.warn(f"{name} did not run, because the function had ended when a task or a `finally` block reached it")
@@ -585,28 +554,27 @@ class Execution:
         elif self.comparison and (difference := self.comparison.difference(operation.recorded, text, draws)):
             self._differ(operation.recorded, difference)
         self.next_ref += 1
-        self._settled = self.seq
+        self.settled = self.seq
         if op != "changed":
             note_handling(self.loop, ref)
             self.open[ref] = operation
-            if self._aftermath and operation.cleans_up:
-                self._aftermath.clean_ups.append((self.seq, ref))
+            if self.aftermath and operation.cleans_up:
+                self.aftermath.clean_ups.append((self.seq, ref))
 
     def cancel(self, operation: Operation[Any]) -> None:
         if self.ended or self.open.pop(operation.ref, None) is None:
             return
-        if self._aftermath:
-            self._aftermath.cancels.append((self.seq, operation.ref))
+        if self.aftermath:
+            self.aftermath.cancels.append((self.seq, operation.ref))
         if operation.issued_seq < self.seq and operation.works:
             self._stopped_seq, self._moved_on = self.seq, False
         if operation.issued_seq < self.seq and not self.cancelled:
             self._note_interrupted(operation)
         if operation.recorded.get("cancelled"):
-            self._settled = self.seq
+            self.settled = self.seq
         else:
             self.may_start = self.may_start and operation.op not in ("run", "call")
-            text = encode({"op": "cancel", "ref": operation.ref})
-            self.commands.append(Command("cancel", operation.ref, self.seq, text))
+            self.send_cancel(operation.ref)
 
     def dismiss(self, losers: Sequence[asyncio.Future[Any]]) -> None:
         """Cancels the losers of a race. Those that have ended come first, oldest first."""
@@ -616,8 +584,6 @@ class Execution:
         for each in reversed(losers):  # Each signal goes to the front of the queue.
             if isinstance(each, Wait) and each.ref in self.taken:
                 each.cancel() if each.observed or each.abandoned else each.give_back()
-            elif isinstance(each, Task) and each.done() and each.signal:
-                mistakes.warn_of_signal(self, each.signal)
 
     def tell(self, op: str, members: Mapping[str, Any]) -> None:
         """Sends a command that has no outcome, unless this is a replay of it."""

@@ -10,12 +10,11 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import contextvars
-import inspect
 import itertools
 import math
 import sys
 import weakref
-from typing import Any, Callable, Iterable, NoReturn, Protocol, TypeVar
+from typing import Any, Callable, Generator, Iterable, NoReturn, Protocol, TypeVar, cast
 
 from . import asyncio_private
 from .errors import NondeterminismError, StepError, WorkflowError
@@ -79,6 +78,13 @@ def handling(loop: Loop) -> tuple[bool, bool]:
             error = error.__context__
         cleans_up = cleans_up or isinstance(error, asyncio.CancelledError)
     return cleans_up, handles_failure
+
+
+def is_in_loser(task: asyncio.Task[Any] | None) -> bool:
+    """Whether this task, or an unfinished one that has started it, was cancelled or has lost a race."""
+    while isinstance(task, Task) and (task.done() or not task.dismissed):
+        task = task.parent
+    return task is not None
 
 
 def end_of(future: Any) -> float:
@@ -167,8 +173,20 @@ class Future(asyncio.Future[T]):
 class Task(Future[T], asyncio.Task[T]):
     handling = False, False
     handled_error: BaseException | None = None
-    signal: str | None = None  # The name of the last signal that it has received.
+    parent: asyncio.Task[Any] | None = None  # The task that has started it.
     gather_callback: Any = None
+
+    def has_value(self) -> bool:
+        has_returned = self.done() and not self.cancelled() and not asyncio_private.peek_exception(self)
+        return has_returned and super().result() is not None
+
+    def result(self) -> T:
+        cast(Loop, self.get_loop()).carriers.pop(self, None)
+        return super().result()
+
+    def __await__(self) -> Generator[Any, None, T]:
+        yield from super().__await__()
+        return self.result()
 
     def add_done_callback(self, callback: Any, /, **options: Any) -> None:
         if getattr(callback, "__name__", None) in asyncio_private.GATHER:
@@ -200,6 +218,7 @@ async def _close(generator: Any) -> None:
 
 class Owner(Protocol):
     ended: bool
+    seq: int
 
     def changed(self, name: str) -> bool:
         ...
@@ -227,6 +246,8 @@ class Loop(BareLoop):
         self.error: BaseException | None = None  # The first that a callback has raised.
         self.owner = owner
         self._tasks: dict[asyncio.Task[Any], None] = {}
+        # The tasks whose unread result may be all that is left of a signal, with the ref and position of its outcome.
+        self.carriers: dict[Task[Any], tuple[int, int]] = {}
         self._failed: list[asyncio.Task[Any]] = []
         self._failures: list[asyncio.Future[Any]] = []  # The operations and tasks whose errors may be unseen.
         self._prune_at = PRUNE_AT_LEAST
@@ -266,6 +287,7 @@ class Loop(BareLoop):
             return False
         self._tasks.clear()
         self._failures.clear()
+        self.carriers.clear()
         self._ready.clear()
         return True
 
@@ -322,6 +344,7 @@ class Loop(BareLoop):
         if asyncio.isfuture(coroutine):  # An operation. Cancelling the task must reach it even before the task starts.
             task.add_done_callback(lambda _: coroutine.cancel())
         task.handling, task.handled_error = handling(self), handled_error(self)
+        task.parent = asyncio.current_task(self)
         return task
 
     def start(self, coroutine: Any, **options: Any) -> Task[Any]:
@@ -334,6 +357,8 @@ class Loop(BareLoop):
     def _forget(self, task: Task[Any]) -> None:
         del self._tasks[task]
         task._end = next(_ends)
+        if task in self.carriers and not (task.has_value() and self.carriers[task][1] == self.owner.seq):
+            del self.carriers[task]
         if is_unnoticed(task):
             self._failed.append(task)
             self.note_failure(task)
@@ -346,11 +371,8 @@ class Loop(BareLoop):
             self._prune_at = 2 * len(self._failures) + PRUNE_AT_LEAST
         self._failures.append(future)
 
-    def has_unstarted_tasks(self) -> bool:
-        return len(self._tasks) > 1 and any(
-            inspect.iscoroutine(coroutine := each.get_coro()) and inspect.getcoroutinestate(coroutine) == "CORO_CREATED"
-            for each in self._tasks
-        )
+    def has_other_tasks(self) -> bool:
+        return len(self._tasks) > 1
 
     def unseen_errors(self) -> list[BaseException]:
         """Returns the errors of the operations and tasks that the function has neither read nor given up."""

@@ -10,7 +10,6 @@ import sys
 import types
 from typing import TYPE_CHECKING, Any, Callable, Coroutine, Generator, Mapping, TypeVar
 
-from . import mistakes
 from .asyncio_private import GATHER, is_relay
 from .closures import Capture
 from .json_text import encode_value
@@ -62,14 +61,16 @@ class Operation(Future[T]):
     # Without slots, each operation would grow a dictionary several times.
     __slots__ = (
         "op", "name", "convert", "recorded", "ref", "issued_seq", "issued_ms", "cleans_up", "works", "capture",
-        "variables", "timeout", "interruptions", "awaits_call", "_execution", "_age", "_end",
+        "handles", "variables", "timeout", "interruptions", "awaits_call", "_execution", "_age", "_end",
     )
 
     issued_seq: int
     issued_ms: int
     cleans_up: bool  # It was issued while its task handled a cancellation.
+    handles: bool  # It was issued while its task handled any exception.
     works: bool  # It is a step, or a child that is not detached.
     hint: Any = Any  # The type of its result.
+    task: asyncio.Task[Any] | None = None  # The task that has last awaited a child.
     # Only a run has these:
     capture: Capture
     variables: contextvars.Context
@@ -141,8 +142,8 @@ class Wait(Operation[T]):
     def __await__(self) -> Generator[Any, None, T]:
         value = yield from super().__await__()
         self._hand_over()
-        if isinstance(task := asyncio.current_task(), Task):
-            task.signal = self.name
+        if isinstance(task := asyncio.current_task(), Task) and task.parent and self.request is None:
+            self._execution.loop.carriers[task] = self.ref, self._execution.seq
         return value
 
     def cancel(self, msg: Any = None) -> bool:
@@ -158,7 +159,7 @@ class Wait(Operation[T]):
             self._hand_over()
         if execution.taken.pop(self.ref, None):
             if execution.is_cluster_old:
-                mistakes.warn_of_signal(execution, self.name)
+                execution.warn(f"the signal {self.name} was taken by a wait that the function has not read")
                 execution.reply(self.request, {"error": "the workflow stopped waiting for it", "type": "NoReply"})
             else:
                 execution.tell("unread", {"ref": self.ref})
@@ -183,6 +184,10 @@ class Child(Pending[T]):
 
     `cancel()` ends the wait at once, and cancels the child unless it is detached.
     """
+
+    def __await__(self) -> Generator[Any, None, T]:
+        self.task = asyncio.current_task()
+        return super().__await__()
 
     def signal(self, name: str, value: Any = None, *, key: Any = None) -> Pending[None]:
         """Sends the child a signal, with a `value` and a `key` as for Client.signal.

@@ -1,5 +1,5 @@
-/* Part of migration 13: what is left of failed instances, keys and unhandled signals. See tables/held.h and
- * tables/remembered_keys.h. */
+/* Part of migration 13: what is left of failed instances, keys, unhandled signals and abandoned children. See
+ * tables/held.h and tables/remembered_keys.h. */
 #ifndef CLUSTERD_CATALOG_SCHEMA13_RETENTION_H
 #define CLUSTERD_CATALOG_SCHEMA13_RETENTION_H
 
@@ -15,6 +15,9 @@
 	" (CASE WHEN key IS NULL AND scoped_key IS NULL THEN '' ELSE process END, finished_ms)" \
 	" WHERE finished_ms IS NOT NULL AND keep_id IS NULL AND held_by IS NULL;" \
 	"ALTER TABLE unhandled_signal ADD COLUMN signals INTEGER;" \
+	"CREATE TABLE abandoned_child (" \
+	"  process TEXT PRIMARY KEY, instance INTEGER NOT NULL, time_ms INTEGER NOT NULL, children INTEGER NOT NULL" \
+	") STRICT, WITHOUT ROWID;" \
 	"CREATE TABLE remembered_key (" \
 	"  id INTEGER PRIMARY KEY, key TEXT NOT NULL UNIQUE, process TEXT NOT NULL, state TEXT NOT NULL," \
 	"  args_hash INTEGER NOT NULL, finished_ms INTEGER NOT NULL" \

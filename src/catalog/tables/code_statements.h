@@ -44,9 +44,13 @@
 	X(STATEMENT_REDELIVERY_FAILED, "UPDATE pi_history SET kind = 'signal_unhandled', detail = ?3" \
 	  " WHERE instance = ?1 AND seq = (SELECT seq FROM pi_history WHERE instance = ?1 AND kind = 'redelivered'" \
 	  " AND detail ->> 'name' = ?2 AND detail ->> 'request' IS NULL ORDER BY seq DESC LIMIT 1)") \
-	X(STATEMENT_UNHANDLED_PUT, "INSERT OR REPLACE INTO unhandled_signal SELECT process, id, finished_ms, iif(?2, 1 +" \
+	X(STATEMENT_UNHANDLED_PUT, "INSERT OR REPLACE INTO unhandled_signal SELECT process, id," \
+	  " iif(?4, ?4, finished_ms), iif(?2, 1 +" \
 	  " ifnull((SELECT signals FROM unhandled_signal WHERE process = i.process AND time_ms >= ?3), 0), NULL)" \
-	  " FROM pi_instance AS i WHERE id = ?1 AND (state = 'completed' OR ?2 AND state = 'cancelled')") \
+	  " FROM pi_instance AS i WHERE id = ?1 AND (state = 'completed' OR ?2 AND state = 'cancelled' OR ?4)") \
+	X(STATEMENT_ABANDONED_PUT, "INSERT OR REPLACE INTO abandoned_child VALUES (?1, ?2, ?3, 1 +" \
+	  " ifnull((SELECT children FROM abandoned_child WHERE process = ?1 AND time_ms >= ?4), 0))") \
+	X(STATEMENT_ABANDONED_SINCE, "SELECT process, instance, children FROM abandoned_child WHERE time_ms >= ?1 ORDER BY 1") \
 	X(STATEMENT_UNHANDLED_SINCE, \
 	  "SELECT process, instance, ifnull(signals, 1) FROM unhandled_signal WHERE time_ms >= ?1 ORDER BY 1") \
 	X(STATEMENT_QUEUED_SIGNALS, "SELECT " ROW_NAMES(QUEUED_SIGNAL_COLUMNS) " FROM (SELECT *, EXISTS (SELECT 1 FROM request" \

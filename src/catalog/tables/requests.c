@@ -152,19 +152,34 @@ int catalog_call_detail(struct catalog *catalog, uint64_t instance, uint32_t ref
 	return result != 0 ? result : append_column(catalog, statement, out);
 }
 
-int catalog_unhandled_put(struct catalog *catalog, uint64_t instance, bool counts, msec since)
+int catalog_unhandled_put(struct catalog *catalog, uint64_t instance, bool counts, msec since, msec deleted)
 {
 	return STATEMENT_RUN(catalog, STATEMENT_UNHANDLED_PUT, sql_number(instance), sql_number(counts),
-	                     sql_number(since));
+	                     sql_number(since), sql_number(deleted));
 }
 
-int catalog_unhandled_since(struct catalog *catalog, msec since,
-                            void (*each)(void *context, struct slice workflow, uint64_t instance, uint64_t signals),
-                            void *context)
+int catalog_abandoned_put(struct catalog *catalog, struct slice workflow, uint64_t instance, msec now, msec since)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_ABANDONED_PUT, sql_text(workflow), sql_number(instance),
+	                     sql_number(now), sql_number(since));
+}
+
+static int visit_losses(struct catalog *catalog, enum statement_id id, msec since, catalog_loss_visitor *each,
+                        void *context)
 {
 	sqlite3_stmt *statement;
-	int result = STATEMENT_BIND(catalog, STATEMENT_UNHANDLED_SINCE, &statement, sql_number(since));
+	int result = STATEMENT_BIND(catalog, id, &statement, sql_number(since));
 	while (statement_next(catalog, statement, &result))
 		each(context, column_text(statement, 0), column_number(statement, 1), column_number(statement, 2));
 	return result;
+}
+
+int catalog_unhandled_since(struct catalog *catalog, msec since, catalog_loss_visitor *each, void *context)
+{
+	return visit_losses(catalog, STATEMENT_UNHANDLED_SINCE, since, each, context);
+}
+
+int catalog_abandoned_since(struct catalog *catalog, msec since, catalog_loss_visitor *each, void *context)
+{
+	return visit_losses(catalog, STATEMENT_ABANDONED_SINCE, since, each, context);
 }

@@ -49,12 +49,14 @@ int catalog_start_detail(struct catalog *catalog, uint64_t instance, struct buff
 /* Replaces an event `redelivered` of the row's signal with the event `signal_unhandled`, which gets this detail. */
 int catalog_redelivery_failed(struct catalog *catalog, const struct catalog_request *row, struct slice detail);
 /* The table unhandled_signal has, for each workflow, the last instance that completed without handling a signal. With
- * `counts`, it also counts the signals, from 1 again if the last was before `since`. The first function does nothing
- * unless the instance has completed or, with `counts`, was cancelled. */
-int catalog_unhandled_put(struct catalog *catalog, uint64_t instance, bool counts, msec since);
-int catalog_unhandled_since(struct catalog *catalog, msec since,
-                            void (*each)(void *context, struct slice workflow, uint64_t instance, uint64_t signals),
-                            void *context);
+ * `counts`, it also counts the signals, from 1 again if the last was before `since`. catalog_unhandled_put does nothing
+ * unless the instance has completed or, with `counts`, was cancelled, or `deleted` is the time of its deletion. */
+typedef void catalog_loss_visitor(void *context, struct slice workflow, uint64_t instance, uint64_t count);
+int catalog_unhandled_put(struct catalog *catalog, uint64_t instance, bool counts, msec since, msec deleted);
+int catalog_unhandled_since(struct catalog *catalog, msec since, catalog_loss_visitor *each, void *context);
+/* The table abandoned_child counts in the same way the children that a function's end has cancelled. */
+int catalog_abandoned_put(struct catalog *catalog, struct slice workflow, uint64_t instance, msec now, msec since);
+int catalog_abandoned_since(struct catalog *catalog, msec since, catalog_loss_visitor *each, void *context);
 
 /* clang-format off */
 #define QUEUED_SIGNAL_COLUMNS(FIRST, NEXT) \

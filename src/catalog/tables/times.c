@@ -63,6 +63,7 @@ static const char *const updates[] = {
 	"UPDATE early_expiry SET" EVENT(time_ms) " WHERE time_ms > ?1",
 	"UPDATE pi_instance SET" EVENT(forked_ms) " WHERE forked_ms > ?1",
 	"UPDATE remembered_key SET" EVENT(finished_ms) " WHERE finished_ms > ?1",
+	"UPDATE abandoned_child SET" EVENT(time_ms) " WHERE time_ms > ?1",
 	"UPDATE unhandled_signal SET" EVENT(time_ms) " WHERE time_ms > ?1",
 	"UPDATE OR REPLACE rate_window SET" EVENT(time_ms) " WHERE time_ms > ?1",
 	"UPDATE OR REPLACE rate_value_window SET" EVENT(time_ms) " WHERE time_ms > ?1",

@@ -33,8 +33,11 @@ static const struct kind {
 		"Retry or delete the instances in `clusterctl workflow list --state failed`. To delete all of them, run: "
 		"clusterctl workflow purge"},
 	[PROBLEM_SIGNAL_UNHANDLED] = {"signal_unhandled", false, true,
-		"Correct the workflow, and send the signals again. For their names and the causes, see the events "
-		"signal_unhandled in: clusterctl workflow history $I"},
+		"Correct the workflow, and send the signals again. Unless the instance was deleted, see their names and the "
+		"causes in the events signal_unhandled of: clusterctl workflow history $I"},
+	[PROBLEM_CHILD_ABANDONED] = {"child_abandoned", false, true,
+		"Let the function await its child, start it as detached, or cancel it. To find the child, see the event "
+		"child_warning in: clusterctl workflow history $I"},
 	[PROBLEM_NO_WORKER] = {"no_worker", true, false,
 		"Start a worker that serves $S. See: clusterctl worker list"},
 	[PROBLEM_STEP_UNPLACEABLE] = {"step_unplaceable", true, false,

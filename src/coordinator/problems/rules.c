@@ -29,16 +29,22 @@ bool rule_workflow_fails(const struct catalog_failures *failures)
 	return 10 * failed > failed + failures->completed;
 }
 
-void rule_workflow(struct problem_list *list, const struct catalog_failures *failures)
+void rule_workflow(struct problem_list *list, const struct catalog_failures *failures, bool can_retry)
 {
 	if (!rule_workflow_fails(failures))
 		return;
 	uint64_t failed = failures->failed - failures->retried;
 	uint64_t all = failed + failures->completed;
-	problem_add(list, PROBLEM_WORKFLOW_FAILING, failures->name,
-	            "%" PRIu64 " of %" PRIu64 " instance%s failed recently: %s", failed, all, plural(all),
-	            summary_of(list, failures->error))
-		->instance = failures->id;
+	struct problem *problem = problem_add(list, PROBLEM_WORKFLOW_FAILING, failures->name,
+	                                      "%" PRIu64 " of %" PRIu64 " instance%s failed recently: %s", failed, all,
+	                                      plural(all), summary_of(list, failures->error));
+	problem->instance = failures->id;
+	if (!can_retry)
+		problem_remedy(
+			list, problem,
+			"Correct the cause. A retry of the last instance would be refused, as after a compensation. "
+			"For the reason and what to do instead, see: clusterctl workflow show %" PRIu64,
+			failures->id);
 }
 
 void rule_calls(struct problem_list *list, const struct held_calls *calls)
@@ -385,8 +391,10 @@ void rule_outbox(struct problem_list *list, struct slice key, struct slice value
 {
 	const char *name = (const char *)memmem(key.data, key.size, OUTBOX_KEY_PREFIX, strlen(OUTBOX_KEY_PREFIX)) +
 	                   strlen(OUTBOX_KEY_PREFIX);
-	problem_add(list, PROBLEM_OUTBOX_UNDELIVERED, (struct slice){name, key.size - (size_t)(name - key.data)},
-	            "rows of this database's outbox that are 'refused', 'lost' or 'unknown': %.*s", SLICE_ARGS(value));
+	problem_add(
+		list, PROBLEM_OUTBOX_UNDELIVERED, (struct slice){name, key.size - (size_t)(name - key.data)},
+		"rows of this database's outbox that are 'refused', 'lost' or 'unknown', or wait with an error: %.*s",
+		SLICE_ARGS(value));
 }
 
 void rule_cluster(struct problem_list *list, bool paused, msec time_ahead)

@@ -17,7 +17,8 @@
 
 /* Whether more than a tenth of the instances have failed, and have not been retried. */
 bool rule_workflow_fails(const struct catalog_failures *failures);
-void rule_workflow(struct problem_list *list, const struct catalog_failures *failures);
+/* `can_retry` applies to the instance that `failures` names. */
+void rule_workflow(struct problem_list *list, const struct catalog_failures *failures, bool can_retry);
 
 /* Calls of one name that are held up in the same way. */
 struct held_calls {

@@ -13,6 +13,7 @@
 #include "coordinator/state/idempotency.h"
 #include "coordinator/state/instances/control.h"
 #include "coordinator/state/instances/internal.h"
+#include "coordinator/state/instances/unhandled.h"
 #include "coordinator/state/jobs/internal.h"
 
 #include <assert.h>
@@ -238,7 +239,7 @@ int retention_note_end(struct machine *machine, uint64_t id, bool has_failed)
 int retention_delete(struct machine *machine, uint64_t id)
 {
 	int code = machine->version >= FEATURE_KAFKA_BRIDGE ? catalog_unpublished_keep(machine->catalog, id) : 0;
-	if (code == 0 && (code = release(machine, id)) == 0)
+	if (code == 0 && (code = unhandled_delete(machine, id)) == 0 && (code = release(machine, id)) == 0)
 		code = catalog_key_forget(machine->catalog, id);
 	return code < 0 ? code : note_deleted(machine, catalog_instance_delete(machine->catalog, id));
 }

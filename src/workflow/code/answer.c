@@ -25,7 +25,7 @@ enum {
 	RETRIES, BACKOFF, BACKOFF_MAX, STARTED, ERROR, TYPE, TRACEBACK, RETRY, TIMED_OUT, SETTLED, COMPENSATED,
 	DETAILS, CAUSED_BY, CLEANUP, INSTANCE_KEY, WORKFLOW, REDELIVER, TRACEPARENT, REQUEST,
 	INTERRUPTIBLE, CONCURRENCY, RATE, LIMIT_BY, LABELS, DEADLINE, DRAWS, NAMES, JITTER, RETRY_AFTER,
-	VALUE_TYPE, KEPT, DROPPED, ACCEPTS, FAILURES, HANDLERS, UNREAD, MEMBERS
+	VALUE_TYPE, KEPT, DROPPED, ACCEPTS, FAILURES, HANDLERS, UNREAD, CAUGHT, MEMBERS
 };
 
 static const char *const member_names[MEMBERS + 1] = {
@@ -34,7 +34,8 @@ static const char *const member_names[MEMBERS + 1] = {
 	"type", "traceback", "retry", "timed_out", "settled", "compensated", "details", "caused_by", "cleanup",
 	"instance_key", "workflow", "redeliver", "traceparent", "request",
 	"interruptible", "concurrency", "rate", "limit_by", "labels", "deadline_ms", "draws", "names",
-	"jitter", "retry_after_ms", "value_type", "kept", "dropped", "accepts", "failures", "handlers", "unread", NULL,
+	"jitter", "retry_after_ms", "value_type", "kept", "dropped", "accepts", "failures", "handlers", "unread",
+	"caught", NULL,
 };
 
 #define HAS(member) (UINT64_C(1) << (member))
@@ -63,13 +64,14 @@ static const struct {
 	[CODE_IDENTIFY] = {HAS(REF) | HAS(CHILD), 0, HAS(NAME)},
 	[CODE_CHANGED] = {HAS(REF) | HAS(NAME), 0, 0},
 	[CODE_CANCEL] = {HAS(REF), 0, 0},
-	[CODE_UNREAD] = {HAS(REF), 0, 0},
+	[CODE_UNREAD] = {HAS(REF), 0, HAS(DROPPED)},
 	[CODE_REPLY] = {HAS(REQUEST), 0, HAS(VALUE) | HAS(ERROR) | HAS(TYPE) | HAS(DETAILS)},
 	[CODE_PUBLISH] = {HAS(NAME), 0, HAS(VALUE)},
 	[CODE_LABEL] = {HAS(NAME), 0, HAS(VALUE)},
 	[CODE_CLOSE] = {HAS(NAME), 0, 0},
 	[CODE_RETURN] = {0, 0, HAS(VALUE)},
-	[CODE_FAIL] = {HAS(ERROR), 0, EXCEPTION | HAS(SETTLED) | HAS(COMPENSATED) | HAS(FAILURES) | HAS(HANDLERS) | HAS(UNREAD)},
+	[CODE_FAIL] = {HAS(ERROR), 0, EXCEPTION | HAS(SETTLED) | HAS(COMPENSATED) | HAS(FAILURES) | HAS(HANDLERS) |
+	               HAS(UNREAD) | HAS(CAUGHT)},
 	[CODE_CANCELLED] = {0, 0, 0},
 	[CODE_RESTART] = {0, 0, HAS(ARGS)},
 };
@@ -155,6 +157,8 @@ static int check_shape(uint64_t version, enum code_op op, const struct slice *va
 		allowed = HAS(OP) | HAS(REF) | HAS(NAMES) | HAS(TIMEOUT) |
 		          (version >= FEATURE_SETTLED_ENDS ? HAS(DROPPED) : 0);
 	}
+	if (op == CODE_CANCEL && version >= FEATURE_SETTLED_ENDS)
+		allowed |= HAS(DROPPED);
 	if (op < CODE_CHANGED)
 		allowed |= HAS(DRAWS);
 	if (op == CODE_SEND && version < FEATURE_REQUESTS)
@@ -187,6 +191,7 @@ static int read_numbers(const struct slice *values, struct code_command *command
 		{REQUEST, 1, INT64_MAX, &request},
 		{PRIORITY, -PRIORITY_MAX, PRIORITY_MAX, &priority},
 		{DRAWS, 1, INT64_MAX, &command->draws},
+		{CAUGHT, 1, INT32_MAX, &command->caught},
 		{SETTLED, 0, INT64_MAX, &settled},
 		{MS, 0, TIME_MAX, &command->ms},
 		{TIMEOUT, 0, TIME_MAX, &command->ms},

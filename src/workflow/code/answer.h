@@ -79,7 +79,7 @@ struct code_command {
 	struct slice workflow;     /* that a `send` or an `ask` starts if no instance has that key; empty: none */
 	struct slice args;         /* JSON, for that start */
 	bool redeliver;
-	bool dropped;             /* This wait repeats one that dropped a signal. */
+	bool dropped;             /* The function has dropped a signal or a child, which is to be reported. */
 	struct slice traceparent; /* not checked; empty: none */
 	uint64_t request;         /* of `reply`, which has `failed` and `error` if it is a refusal */
 	int32_t priority;
@@ -96,6 +96,7 @@ struct code_command {
 	struct code_error error; /* also of `fail` */
 	uint64_t settled;
 	bool compensated;
+	int64_t caught; /* of `fail`: the failed operation that may have led to its error; 0: none */
 	struct slice failures, handlers, unread; /* of `fail`: JSON arrays of refs; empty: none */
 };
 

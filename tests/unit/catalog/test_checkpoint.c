@@ -248,6 +248,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO awaited_service VALUES ('j', 1, 1, 1, 1, 1)",
 		"INSERT INTO released_version VALUES ('j', 1)",
 		"INSERT INTO reverted_version VALUES ('j', 1)",
+		"INSERT INTO abandoned_child VALUES ('p', 1, 1, 1)",
 		"INSERT INTO unhandled_signal VALUES ('p', 1, 1, 1)",
 		"INSERT INTO host_path VALUES ('j', 0, '/p', 'n', 's')",
 		"INSERT INTO unpublished_event (seq, finished_ms, instance, time_ms, kind) VALUES (1, 1, 1, 1, 'start')",
@@ -372,7 +373,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 	const char *tables = "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'guard_*'"
 	                     " AND name NOT IN ('call_queue', 'call_lane', 'call_entry', 'call_indexing',"
 	                     " 'call_share', 'task_request')"; /* each server's own */
-	assert_int_equal(outside_number(fixture, tables), 88);
+	assert_int_equal(outside_number(fixture, tables), 89);
 }
 
 static void hash_does_not_depend_on_how_rows_came_there(void **state)

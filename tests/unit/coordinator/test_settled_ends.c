@@ -215,6 +215,61 @@ static void a_forced_retry_takes_the_handlers_out_of_the_journal(void **state)
 	assert_null(strstr(journal, "failure"));
 }
 
+static void a_retry_replaces_a_keyed_child_that_has_compensated(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	function_starts(fixture);
+	function_answers(fixture, "{'op':'start','ref':1,'name':'Child','key':'k'}");
+	instance_answers(fixture, 2, "{'op':'fail','error':'no','compensated':true}");
+	function_answers(fixture, "{'op':'fail','error':'no','failures':[1]}");
+	retries(fixture, 1);
+	assert_tells(fixture, "SELECT id, state, key FROM pi_instance ORDER BY id",
+	             "1|running|-,2|failed|-,3|running|k");
+}
+
+static void a_retry_that_would_await_a_failed_instance_again_is_refused(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	function_starts(fixture);
+	adds(fixture, "add", "1");
+	instance_answers(fixture, 2, FAIL);
+	function_answers(fixture, "{'op':'start','ref':1,'name':'Child','key':'k'}");
+	function_answers(fixture, "{'op':'fail','error':'no','failures':[1]}");
+	asks(fixture, &ENTRY_RETRY(.instance = 1));
+	assert_said(fixture, "awaits workflow 2, which it has not started");
+	retries(fixture, 2);
+	retries(fixture, 1);
+}
+
+static void deleting_a_failed_instance_reports_its_signals_unless_a_fork_has_them(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	function_starts(fixture);
+	signals(fixture, 1, "a", "null", "1");
+	signals(fixture, 1, "b", "null", "2");
+	function_answers(fixture, WAIT(1, "a"));
+	function_answers(fixture, "{'op':'fail','error':'no','unread':[1]}");
+	asks(fixture, &ENTRY_FORK(.instance = 1));
+	asks(fixture, &ENTRY_CONTROL(.instance = 1, .action = CONTROL_DELETE));
+	assert_tells(fixture, STATES, "2|running");
+	instance_answers(fixture, 2, WAIT(1, "a"));
+	instance_answers(fixture, 2, "{'op':'fail','error':'no','unread':[1]}");
+	assert_tells(fixture, COUNTED, "");
+	asks(fixture, &ENTRY_CONTROL(.instance = 2, .action = CONTROL_DELETE));
+	assert_tells(fixture, COUNTED, "Main|2");
+}
+
+static void a_stored_limit_by_without_a_limit_still_loads(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	fixture->version = FEATURE_SETTLED_ENDS - 1;
+	registers(fixture, "process Mail(to: Text) -> () { limit_by = to }");
+	fixture->version = FEATURE_SETTLED_ENDS;
+	function_starts(fixture);
+	machine_fixture_reload(fixture);
+	assert_non_null(registry_find(machine_registry(fixture->machine), SLICE("Mail"), 1));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -232,6 +287,10 @@ int main(void)
 		MACHINE_TEST(a_fork_of_a_handled_failure_needs_force),
 		MACHINE_TEST(a_retry_repeats_the_failure_that_ended_the_function),
 		MACHINE_TEST(a_forced_retry_takes_the_handlers_out_of_the_journal),
+		MACHINE_TEST(a_retry_replaces_a_keyed_child_that_has_compensated),
+		MACHINE_TEST(a_retry_that_would_await_a_failed_instance_again_is_refused),
+		MACHINE_TEST(deleting_a_failed_instance_reports_its_signals_unless_a_fork_has_them),
+		MACHINE_TEST(a_stored_limit_by_without_a_limit_still_loads),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -347,7 +347,7 @@ class Simulation:
                 request.answer(_failed(command, "refused") if "error" in command else {"value": command["value"]})
         elif op == "unread":
             instance.requests.pop(ref, None)
-            if not (signal := instance.taken.pop(ref)).has_returned:
+            if not (signal := instance.taken.pop(ref)).has_returned and "dropped" not in command:
                 signal.has_returned = True
                 instance.signals.insert(0, signal)
                 self._later(0, functools.partial(self._offer, instance))

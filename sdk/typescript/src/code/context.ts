@@ -159,7 +159,7 @@ export class Context<Args = object> {
       scopes.run({ player: execution }, fail, error); // For strays.ts.
     };
     const resolve = (outcome: Success) => {
-      if (op === "signal") (execution.unread ??= new Unread()).note(operation[REF], operation, "request" in outcome);
+      if (op === "signal") (execution.unread ??= new Unread()).receive(outcome, operation);
       if (op === "run" && outcome.isPlain) return settle(outcome.value);
       settle(WITHOUT_RESULT.includes(op) ? undefined : convert(outcome.value, outcome));
     };
@@ -245,6 +245,7 @@ export class Context<Args = object> {
     const name = nameOf(workflow);
     const members = `,"name":${encodeName(name)},"args":${encodeArguments(args)}${childMembers(options)}`;
     const operation = this.#issue("start", name, members, { isDetached: options.detached });
+    (this.#execution.children ??= new Map()).set(operation[REF], operation);
     const child = member("child", operation[REF]);
     const stop = () => (this.#durable.failures.dismissed.add(operation[REF]), this.#issue<void>("stop", "stop", child));
     const methods = {
@@ -399,11 +400,13 @@ export class Context<Args = object> {
       }
       if (racers.some((racer) => typeof racer === "function")) this.#durable.cancelBranch(branch, message);
     };
+    // With REF, a function counts as an operation, because its scope tells its steps from those of other tasks.
+    const enter = async (racer: () => Promise<unknown>) => racer();
     const entrants = racers.map((racer) =>
-      typeof racer === "function" ? scopes.run(branch, async () => racer()) : racer,
+      typeof racer === "function" ? Object.assign(scopes.run(branch, enter, racer), { [REF]: -1 }) : racer,
     );
     reportLosers(execution, racers, entrants);
-    const result = Promise.race(entrants).finally(() => (cancel(), execution.afterShields(branch)));
+    const result = Promise.race(entrants).finally(() => (cancel(), execution.shields.after(branch)));
     return Object.assign(result, { cancel: cancelling(cancel), [REF]: -1 }) as Issued<ResultOf<Racers[number]>>;
   }
 
@@ -416,13 +419,13 @@ export class Context<Args = object> {
    */
   async shield<T>(work: () => Promise<T>): Promise<T> {
     if (typeof work !== "function") throw new TypeError("ctx.shield() needs a function: ctx.shield(async () => …)");
-    const shield = this.#durable.beginShield();
+    const shield = this.#durable.shields.begin(this.#execution);
     try {
       const result = await scopes.run(shield, work);
       if (shield.cancellation) throw new CancelledError(shield.cancellation);
       return result;
     } finally {
-      this.#execution.endShield(shield);
+      this.#execution.shields.end(shield);
     }
   }
 
@@ -480,7 +483,7 @@ export class Context<Args = object> {
 
   /**
    * Runs the function again in the same instance, with new arguments and an empty journal. Queued signals stay.
-   * Like a return, it waits for the open steps.
+   * Like a return, it waits for the open steps. A task that begins a further step then fails the instance.
    * @returns A promise that never settles, so `finally` blocks do not run. Write `return ctx.restart(args)`.
    * @throws CancelledError instead of restarting, if a cancellation has been waiting for a run.
    */

@@ -9,18 +9,20 @@ import { leavesBodyAlone, RECEIVED, through } from "../middleware.js";
 import { Outbox } from "../outbox.js";
 import { pack, packExact, sendableText, unpack, unpackExact } from "../values.js";
 import { noteDifferences, noteRenamed, reportChange } from "./changes.js";
+import { Closing } from "./closing.js";
 import { renamedMember, type Comparison } from "./comparison.js";
 import { Context } from "./context.js";
 import { outline } from "./defaults.js";
 import { Draws } from "./draws.js";
-import { Failures, holdsEnd } from "./failures.js";
+import { Failures } from "./failures.js";
 import type { Journal, Outcome, Recorded, Success } from "./journal.js";
 import { IGNORED, LOST_VERDICT, NOT_DURABLE, notIssued } from "./mistakes.js";
 import { ancestry, errorOf, holdBack, isMessage, isOptional, isStep, label, sourceLine } from "./operations.js";
-import { clientWrite, type Command, type Issue, type Open, type Origin } from "./operations.js";
-import type { Unread } from "./pending.js";
+import { clientWrite, type Command, type Issue, type NewOperation, type Open, type Origin } from "./operations.js";
+import type { Pending, Unread } from "./pending.js";
 import { Retrying } from "./retrying.js";
 import type { Run } from "./run.js";
+import { Shields } from "./shields.js";
 import { currentPlayer, takeTurns } from "./turns.js";
 import { addNewMembers, DEFAULTS, fieldsOf, fromPart, isUnchanged, pathsRead, toPart } from "./verdicts.js";
 import type { Verdict } from "./verdicts.js";
@@ -62,6 +64,9 @@ export class Execution {
   timeMs = 0;
 
   unread?: Unread;
+  children?: Map<number, Pending<unknown>>; // The handles of the children that have no outcome.
+  losers = 0; // The number of unsettled promises that have lost a race, and are not operations.
+  readonly shields = new Shields();
 
   readonly #open = new Map<number, Open>();
   readonly #changes = new Map<string, boolean>();
@@ -80,11 +85,7 @@ export class Execution {
   #releaseBody?: () => void;
   #cancelComes = false;
   #cancelHasWaited = false;
-  #heldBy?: Map<Scope, (() => void)[]>; // The shields that hold back the instance's cancellation, and who waits for each.
-  #shields = 0; // The number of shields whose functions are running.
-  #endLater?: () => void; // Ends a function that has returned or thrown, and waits only for its shields.
-  #closing?: { awaited: number[]; end: () => void; reject?: (error: unknown) => void }; // An end that waits for steps.
-  #endsFrom?: number; // The position of a return or restart among the commands, until unseen failures are ruled out.
+  #closing?: Closing; // Set when the function has ended, or has called `restart`.
   #stopRestart?: (error: unknown) => void;
   #answered = 0;
   #firstRef = 0;
@@ -130,7 +131,7 @@ export class Execution {
     const resume = () => {
       while (index < outcomes.length && outcomes[index]!.seq <= this.position) index++;
       const outcome = outcomes[index];
-      if (this.over) return false;
+      if (this.over) return this.#closing?.refuse() ?? false;
       this.unread?.giveBack(this, false);
       if (this.#releaseBody) {
         if (!outcome || outcome.seq > until) return false;
@@ -140,13 +141,7 @@ export class Execution {
         this.#releaseBody = undefined;
         return true;
       }
-      if (this.#endLater && (this.#shields === 0 || this.#open.size === 0) && !this.#strayed) {
-        const end = this.#endLater;
-        this.#endLater = undefined;
-        end();
-        return true;
-      }
-      if (this.#closing && !this.#strayed && this.#closeIfDue()) return true;
+      if (!this.#strayed && this.#closing?.endIfDue()) return this.#closing.refuse();
       if (this.#strayed) this.#fail(this.#strayed);
       else if (this.position > 0 && this.#open.size === 0 && !this.#stopRestart)
         this.#fail(new ClusterdError(NOT_DURABLE), false);
@@ -159,7 +154,7 @@ export class Execution {
       return true;
     };
     takeTurns(this, resume, () => {
-      if (this.#endsFrom !== undefined) this.#failIfUnseen(this.#endsFrom);
+      this.#closing?.failIfUnseen((error) => this.#fail(error));
       if (!this.ending || this.#open.size === 0) return done();
       takeTurns(this, () => this.#unwind(), done);
     });
@@ -261,15 +256,16 @@ export class Execution {
       void this.#context.runInAsyncScope(() => scopes.run({ player: this }, () => this.#main(args)));
     } else if (outcome.type === "cancel") {
       this.#cancelled = true;
-      const [closing, reject] = [this.#closing, this.#stopRestart ?? this.#closing?.reject];
-      this.#stopRestart = this.#closing = undefined;
+      this.failures.cleanUpFrom = this.#nextRef;
+      const reject = this.#stopRestart ?? this.#closing?.reject;
+      if (reject) this.#stopRestart = this.#closing = undefined;
+      else if (this.#closing && this.#closing.kind !== "fail" && this.shields.count === 0) this.#closeCancelled();
       reject?.(new CancelledError("the workflow was cancelled"));
-      if (closing && !reject) return this.#endCancelled();
       for (const name of outcome.interrupted ?? []) this.interrupted.push(name);
       for (const [ref, { op, name, position, branch }] of [...this.#open]) {
         const shield = holdBack(ancestry(branch), "the workflow was cancelled");
         if (shield) {
-          (this.#heldBy ??= new Map()).set(shield, []);
+          this.shields.noteHolding(shield);
           continue;
         }
         if (isStep({ op }) && outcome.overtaken?.includes(ref)) this.interrupted.push(name);
@@ -281,9 +277,10 @@ export class Execution {
       }
     } else {
       const open = this.#open.get(outcome.ref);
-      if (this.#closing && open?.op === "signal") return; // The end returns its signal to the queue.
+      if (open && this.#closing?.withholds(open, outcome)) return;
       this.#open.delete(outcome.ref);
       this.kept?.delete(outcome.ref);
+      this.children?.delete(outcome.ref);
       if (open && isStep(open) && outcome.type === "failure" && outcome.error.cause === "timeout")
         this.interrupted.push(open.name);
       if (open && outcome.type === "result" && outcome.traceparent && !this.isRepeating)
@@ -291,12 +288,11 @@ export class Execution {
           middleware[RECEIVED]?.(this, outcome.name ?? open.name, outcome.traceparent);
       if (outcome.ref >= this.#nextRef) this.#differ(outcome.ref);
       else if (outcome.type === "result") open?.resolve(outcome);
-      else open?.reject(this.failures.of(outcome.ref, open, errorOf(open, outcome.error)));
+      else open?.reject(this.failures.of(outcome, open, errorOf(open, outcome.error)));
     }
   }
 
   async #main(args: unknown): Promise<void> {
-    let end: () => void;
     try {
       const ctx = (this.ctx = new Context(this));
       const { body, schema, middleware } = this.code;
@@ -311,15 +307,15 @@ export class Execution {
       const result = await through(middleware, "workflow", ctx, schema ? checked : () => body(ctx, args as never));
       if (!this.#isAlive()) return;
       const value = pack(result, "the workflow's result", this.warn);
-      end = () => this.#close(() => this.#end(`{"op":"return","value":${value}}`, "returns", { state: "completed" }));
+      const end = () => this.#end(`{"op":"return","value":${value}}`, "returns", { state: "completed" });
+      // It may return without awaiting its restart.
+      (this.#closing ??= new Closing(this, this.#open, "return", end)).reject = undefined;
     } catch (error) {
       if (!this.#isAlive()) return;
-      const isCancelled = this.#cancelled && error instanceof CancelledError;
-      end = () => (isCancelled ? this.#endCancelled() : this.#fail(error));
+      if (this.#cancelled && error instanceof CancelledError) return this.#closeCancelled();
+      const { handlers } = this.#retrying.members(error, () => undefined);
+      this.#closing = new Closing(this, this.#open, "fail", () => this.#fail(error), handlers);
     }
-    // After a cancellation, another branch may be about to enter a shield in this turn.
-    if (this.#shields > 0 || this.#cancelled) return void (this.#endLater = end);
-    end();
   }
 
   /** Lets the tasks that the function leaves behind reach their clean-up, so that its steps are reported. */
@@ -330,43 +326,9 @@ export class Execution {
     return left.length > 0;
   }
 
-  /** Returns or restarts when the open steps and sends have ended. Meanwhile no operation begins, and no signal arrives. */
-  #close(end: () => void, reject?: (error: unknown) => void): void {
-    if (this.#closing) return void (this.#closing.reject = undefined); // It returns without awaiting its restart.
-    const awaited: number[] = [];
-    if (this.#open.size > 0 || this.#failures) {
-      for (const [ref, check] of this.failures.checks(this.#open)) this.issue(check, `,"child":${ref}`);
-      // The journal of a fork has the steps that its origin's end has cancelled.
-      for (const [ref, open] of this.#open)
-        if (holdsEnd(open) && !this.#recorded?.get(ref)?.cancelled) awaited.push(ref);
-    }
-    this.#closing = { awaited, end, reject };
-    this.#closeIfDue();
-  }
-
-  #closeIfDue(): boolean {
-    const { awaited, end } = this.#closing!;
-    while (awaited.length > 0 && !this.#open.has(awaited.at(-1)!)) awaited.pop();
-    if (awaited.length > 0 || this.over) return false;
-    this.#endsFrom = this.commands.length;
-    end();
-    return true;
-  }
-
-  /** The runtime reports unhandled rejections only after the turns, so this may take back the commands of the end. */
-  #failIfUnseen(endsFrom: number): void {
-    this.#endsFrom = undefined;
-    if (!this.#failures || this.blocked) return;
-    const { errors, sends } = this.#failures.unseen();
-    // The cluster reports the signals of these sends as unhandled.
-    this.commands.splice(endsFrom, 0, ...sends.map((ref) => ({ text: `{"op":"cancel","ref":${ref}}` })));
-    if (errors.length === 0) return;
-    [this.commands.length, this.over] = [endsFrom, false];
-    this.#fail(errors[0]);
-  }
-
-  #endCancelled(): void {
-    this.#end('{"op":"cancelled"}', "ends as cancelled", { state: "cancelled" });
+  #closeCancelled(): void {
+    const end = () => this.#end('{"op":"cancelled"}', "ends as cancelled", { state: "cancelled" });
+    this.#closing = new Closing(this, this.#open, "cancelled", end);
   }
 
   #end(text: string, description: string, ending?: Execution["ending"], extras?: string): void {
@@ -509,15 +471,32 @@ export class Execution {
     return (this.#failures ??= new Failures(this.warn));
   }
 
+  get hasFailures(): boolean {
+    return this.#failures !== undefined;
+  }
+
+  wasCancelled(ref: number): boolean {
+    return Boolean(this.#recorded?.get(ref)?.cancelled);
+  }
+
+  isRecordedNext({ op, name }: NewOperation): boolean {
+    const next = this.#recorded?.get(this.#nextRef);
+    return next?.op === op && next.name === name;
+  }
+
   #fail(thrown: unknown, hasStack = true): void {
     const { type, message, traceback, extras } = describe(thrown);
     const error = thrown instanceof StepError ? sendableText(thrown.summary, 4000) : message;
     if ((this.trial || this.doubts) && this.isAnswered)
       return this.block("error", `the function throws ${type}: ${error}`);
     const retry = this.#retrying.members(thrown, (one) => this.#failures?.sourceOf(one), this.unread?.refs());
+    const caught = retry.failures.length === 0 ? this.#failures?.caughtBefore(thrown, this.#settled) : undefined;
     const command = { op: "fail", error, type, traceback: hasStack ? traceback : "", settled: this.#settled };
     this.#end(
-      JSON.stringify({ ...command, ...(this.origin.isOld ? { compensated: retry.compensated } : retry) }),
+      JSON.stringify({
+        ...command,
+        ...(this.origin.isOld ? { compensated: retry.compensated } : { ...retry, caught }),
+      }),
       `throws ${type}: ${error}`,
       { state: "failed", error },
       extras,
@@ -570,10 +549,9 @@ export class Execution {
    * Issues an operation, and returns its ref, or 0 if it has no effect and will never settle. `members` is the rest of
    * its command, as JSON with a leading comma.
    */
-  issue(open: Omit<Open, "branch" | "run" | "position">, members: string, run?: Run): number {
+  issue(open: NewOperation, members: string, run?: Run): number {
     const [branch, position] = [scopes.getStore(), this.position];
-    const hasEnded =
-      this.#endedBy || this.#closing || (this.#endLater && !ancestry(branch).some((one) => one.isShield));
+    const hasEnded = (this.#closing && !this.#closing.admits(open, branch)) || this.#endedBy;
     if (hasEnded && (isStep(open) || isMessage(open)) && currentPlayer() === this)
       this.warn(
         `the step ${open.name} does not run, because the function has already ended; await the task that calls it`,
@@ -591,6 +569,7 @@ export class Execution {
       return 0;
     }
     this.#open.set(ref, { op, name, instance, isDetached, resolve, reject, run, branch, position });
+    this.#closing?.note(ref, this.#open.get(ref)!);
     this.#issues?.set(ref, { op, name, position, isCancelled: false });
     this.#settled = Math.ceil(this.position);
     this.#retrying.issued(ref);
@@ -621,7 +600,7 @@ export class Execution {
     this.#open.delete(ref);
     this.#retrying.cancelled(ref);
     if (open.run) this.cancelledRuns.push(ref);
-    if (!this.#recorded?.get(ref)?.cancelled) this.commands.push({ text: `{"op":"cancel","ref":${ref}}` });
+    if (!this.wasCancelled(ref)) this.commands.push({ text: `{"op":"cancel","ref":${ref}}` });
     open.reject(new CancelledError(message));
   }
 
@@ -632,26 +611,6 @@ export class Execution {
       const depth = around.indexOf(branch);
       if (depth >= 0 && !holdBack(around.slice(0, depth), message)) this.cancel(ref, message);
     }
-  }
-
-  /** Waits for the shields in a branch that hold back the instance's cancellation. Without any, it makes no promise. */
-  afterShields(branch: Scope): Promise<unknown> | undefined {
-    const inside = [...(this.#heldBy ?? [])].filter(([shield]) => ancestry(shield).includes(branch));
-    if (inside.length === 0) return undefined;
-    return Promise.all(inside.map(([, waiting]) => new Promise<void>((resume) => waiting.push(resume))));
-  }
-
-  beginShield(): Scope {
-    this.#shields++;
-    return { parent: scopes.getStore(), player: this, isShield: true };
-  }
-
-  endShield(shield: Scope): void {
-    this.#shields--;
-    shield.isShield = false;
-    shield.cancellation = undefined;
-    for (const resume of this.#heldBy?.get(shield) ?? []) resume();
-    this.#heldBy?.delete(shield);
   }
 
   changed(name: string, encodedName: string): boolean {
@@ -685,9 +644,10 @@ export class Execution {
 
   /** Calls `reject` instead if a result has overtaken a cancellation, which the function is about to get. */
   restart(args: string, reject: (error: unknown) => void): void {
-    if (!this.#mayAct() || this.#endLater || this.#closing) return;
+    if (!this.#mayAct() || this.#closing) return;
     if (this.#cancelHasWaited && !this.#cancelled) return void (this.#stopRestart = reject);
-    this.#close(() => this.#end(`{"op":"restart","args":${args}}`, "restarts"), reject);
+    const end = () => this.#end(`{"op":"restart","args":${args}}`, "restarts");
+    (this.#closing = new Closing(this, this.#open, "restart", end)).reject = reject;
   }
 
   /** 32 random bytes. */

@@ -1,36 +1,50 @@
-// Tells whether a function that has returned or restarted may end: it keeps the promises of the function that were
+// Tells whether a function may end: it keeps the promises of the function that were
 // rejected and that nothing awaits, and what is known about the operations that their errors come from.
 import { CancelledError, describe, RequestError, StepError, TimeoutError } from "../errors.js";
 import type { Warn } from "../values.js";
-import { isStep, type Open } from "./operations.js";
+import { isStep, type NewOperation, type Open } from "./operations.js";
 import { isHandled } from "./turns.js";
 
 const PRUNE_AT_LEAST = 16;
+const RUNTIME_ERRORS = [TypeError, ReferenceError, RangeError, SyntaxError];
 
 const ascending = (one: number, other: number) => one - other;
-
-/** Whether a return or a restart waits for the outcome of this operation. */
-export function holdsEnd(open: Open): boolean {
-  return isStep(open) || open.op === "send" || open.op === "identify";
-}
 
 export class Failures {
   /** The operations that the function has cancelled too late, and the children that it has asked to cancel. */
   readonly dismissed = new Set<number>();
+  /** The detached starts that have failed. */
+  readonly detached = new Set<number>();
+  /** The first ref after the instance's cancellation. */
+  cleanUpFrom = Infinity;
 
-  readonly #detached = new Set<number>(); // The detached starts that have failed.
-  readonly #refused = new Set<number>(); // Those that have made no child.
+  readonly #positions = new Set<number>(); // Those of the outcomes that were failures.
+  readonly #refused = new Set<number>(); // The detached starts that have made no child.
   readonly #rejected = new Map<Promise<unknown>, unknown>();
   readonly #sources = new WeakMap<object, { op: string; ref: number }>();
+  #last?: { ref: number; seq: number }; // The last failure of a step or a child.
   #pruneAt = PRUNE_AT_LEAST;
 
   constructor(private readonly warn: Warn) {}
 
   /** Returns the error of an operation, after noting where it comes from. */
-  of(ref: number, { op, isDetached }: Open, error: Error): Error {
+  of({ ref, seq }: { ref: number; seq: number }, { op, isDetached }: Open, error: Error): Error {
+    this.#positions.add(seq);
+    if (isStep({ op }) || (op === "start" && !isDetached)) this.#last = { ref, seq };
     this.#sources.set(error, { op, ref });
-    if (isDetached) this.#detached.add(ref);
+    if (isDetached) this.detached.add(ref);
     return error;
+  }
+
+  /** Whether the function has issued this operation on getting a failure, or after its cancellation. */
+  isReaction(ref: number, position: number): boolean {
+    return this.#positions.has(position) || ref >= this.cleanUpFrom;
+  }
+
+  /** The last failed step or child, if a retry would not repeat it, and the function has thrown an error of its own. */
+  caughtBefore(thrown: unknown, settled: number): number | undefined {
+    const isOwn = !RUNTIME_ERRORS.some((type) => thrown instanceof type);
+    return isOwn && this.#last && this.#last.seq <= settled ? this.#last.ref : undefined;
   }
 
   sourceOf(error: Error): number | undefined {
@@ -38,15 +52,9 @@ export class Failures {
   }
 
   /** The outcome of a start is that of its child. Only `identify` tells whether the cluster has made a detached one. */
-  checks(open: Map<number, Open>): [start: number, check: Omit<Open, "branch" | "run" | "position">][] {
-    const starts = [...this.#detached, ...[...open].flatMap(([ref, { isDetached }]) => (isDetached ? ref : []))];
-    return starts.sort(ascending).map((start) => {
-      const reject = (error: unknown) => void (error instanceof StepError && this.#refused.add(start));
-      return [
-        start,
-        { op: "identify", name: "identify", instance: undefined, isDetached: false, resolve() {}, reject },
-      ];
-    });
+  check(start: number): NewOperation {
+    const reject = (error: unknown) => void (error instanceof StepError && this.#refused.add(start));
+    return { op: "identify", name: "identify", instance: undefined, isDetached: false, resolve() {}, reject };
   }
 
   /** The failure of an operation may well be awaited later. Any other is a bug, and the end may be far away. */
@@ -61,15 +69,19 @@ export class Failures {
     this.#pruneAt = 2 * this.#rejected.size + PRUNE_AT_LEAST;
   }
 
-  /** Returns the unseen errors that fail the instance, those of operations first, and the refs of the refused sends. */
-  unseen(): { errors: unknown[]; sends: number[] } {
+  /**
+   * Returns the unseen errors that fail the instance, those of operations first, and the refs of the refused sends.
+   * If the function ends as cancelled, the cancellation may have kept it from awaiting its earlier operations.
+   */
+  unseen(isCancelled: boolean): { errors: unknown[]; sends: number[] } {
     const found: { error: unknown; ref: number }[] = [];
     const sends = new Set<number>();
     for (const [promise, error] of this.#rejected) {
       const { op, ref } = this.#sources.get(error as object) ?? { ref: Number.MAX_SAFE_INTEGER };
       if (isHandled(promise) || this.dismissed.has(ref)) continue;
       if (op === "send") sends.add(ref);
-      else if (!this.#detached.has(ref) || this.#refused.has(ref)) found.push({ error, ref });
+      else if (this.detached.has(ref) ? this.#refused.has(ref) : !isCancelled || ref >= this.cleanUpFrom)
+        found.push({ error, ref });
     }
     // The runtime's order of reports depends on how the outcomes were divided among activations.
     found.sort((one, other) => one.ref - other.ref);

@@ -51,6 +51,8 @@ export interface Open {
   reject: (error: unknown) => void;
 }
 
+export type NewOperation = Omit<Open, "branch" | "run" | "position">;
+
 export function label({ op, name }: { op: string; name: string }): string {
   return op === name ? op : `${op} ${JSON.stringify(name)}`;
 }
@@ -82,6 +84,10 @@ export function isOptional({ op, name }: Recorded): boolean {
 
 export function isStep({ op }: { op: string }): boolean {
   return op === "run" || op === "call";
+}
+
+export function isWait({ op }: { op: string }): boolean {
+  return op === "signal" || op === "sleep";
 }
 
 /** Whether it reaches another instance, which then gets the trace context. */

@@ -2,37 +2,71 @@
 import { scopes } from "../ambient.js";
 import { noteBirth } from "../errors.js";
 import type { Execution } from "./execution.js";
-import { currentPlayer } from "./turns.js";
+import type { Success } from "./journal.js";
+import { currentPlayer, runningFunction } from "./turns.js";
 
 export const REF = Symbol("ref");
 
 type Handler<Value, Result> = ((value: Value) => Result | PromiseLike<Result>) | null;
 
-const called = new WeakSet<object>(); // The handlers that an operation has called.
 let lastAsked: object | undefined;
 
 const decided = new WeakSet<object>(); // The handlers of the races that have a winner.
+const losers = new WeakSet<object>();
 let watchesRaces = false;
 
-/** `Promise.any` gives all its entrants the function that resolves its promise, and only the first call counts. */
-function isSpent(handler: unknown): boolean {
-  if (decided.has(handler as object)) return true;
-  return called.has(handler as object) && String(handler) === "function () { [native code] }";
+/** `Promise.race`, or with `isAny` `Promise.any`, with the same order of microtasks. */
+function race(execution: Execution, entrants: Iterable<unknown>, isAny: boolean): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    const tasks = new Set<Pending<unknown>>(); // The unsettled entrants that are not operations.
+    const errors: unknown[] = [];
+    const handlers: object[] = [];
+    const operations: Pending<unknown>[] = [];
+    let left = 0;
+    const decide = () => {
+      for (const handler of handlers.splice(0)) decided.add(handler);
+      for (const operation of operations.splice(0)) operation.hasLost = true;
+      for (const task of tasks) if (!losers.has(task) && losers.add(task)) execution.losers++;
+      tasks.clear();
+    };
+    const giveUp = () => reject(new AggregateError(errors, "All promises were rejected"));
+    for (const entrant of entrants) {
+      const promise: Promise<unknown> = Promise.resolve(entrant);
+      const index = left++;
+      const isPlain = Object.getPrototypeOf(promise) === Promise.prototype && Object.isExtensible(promise);
+      const task = REF in promise || !(isPlain || promise instanceof Pending) ? undefined : Pending.adopt(promise);
+      const settle = () => task && (tasks.delete(task), losers.delete(task) && execution.losers--);
+      const win = (value: unknown) => {
+        if (settle() && value !== undefined) execution.unread?.noteCarrier(execution.position, task!);
+        decide();
+        resolve(value);
+      };
+      const lose = (error: unknown) => {
+        settle();
+        errors[index] = error;
+        if (!isAny) return (decide(), reject(error as Error));
+        if (--left === 0) giveUp();
+      };
+      if (task) tasks.add(task);
+      else if (promise instanceof Pending) operations.push(promise);
+      handlers.push(win);
+      promise.then(win, lose);
+    }
+    if (isAny && left === 0) giveUp();
+  });
 }
 
-/** Makes `Promise.race` in a workflow function tell when it has a winner, which need not be an operation. */
+/** Makes `Promise.race` and `Promise.any` in a workflow function tell who has lost, which need not be an operation. */
 export function watchRaces(): void {
   if (watchesRaces) return;
   watchesRaces = true;
-  const original = Reflect.get(Promise, "race") as (this: unknown, entrants: Iterable<unknown>) => Promise<unknown>;
-  Promise.race = function race(this: unknown, entrants: Iterable<unknown>) {
-    if (this !== Promise || !currentPlayer()) return original.call(this, entrants);
-    return new Promise((resolve, reject) => {
-      const win = (value: unknown): void => (decided.add(win), resolve(value));
-      const lose = (error: Error): void => (decided.add(win), reject(error));
-      for (const entrant of entrants) Promise.resolve(entrant).then(win, lose);
+  for (const name of ["race", "any"] as const) {
+    const original = Reflect.get(Promise, name) as (this: unknown, entrants: Iterable<unknown>) => Promise<unknown>;
+    Reflect.set(Promise, name, function (this: unknown, entrants: Iterable<unknown>) {
+      const execution = runningFunction() as Execution | undefined;
+      return this === Promise && execution ? race(execution, entrants, name === "any") : original.call(this, entrants);
     });
-  } as typeof Promise.race;
+  }
 }
 
 /** Every `await` and `then` reads its `constructor`. The fields are optional, because `adopt` leaves them unset. */
@@ -41,6 +75,7 @@ export class Pending<T> extends Promise<T> {
   execution?: Execution;
   /** Counts the `await`s, and the handlers that have got its value. It is undefined until something subscribes. */
   readers?: number;
+  hasLost?: boolean; // It has been in a race that is decided.
   /** Its error, while nothing has subscribed. */
   unseen?: unknown;
 
@@ -64,13 +99,10 @@ export class Pending<T> extends Promise<T> {
   ): Promise<Value | Other> {
     // A combinator has just passed it to `Promise.resolve`, which was no `await`.
     const readers = (this.readers ?? 0) - (lastAsked === this ? 1 : 0);
-    const result = super.then(
-      (value) => {
-        if (!isSpent(onValue) && !isSpent(onError)) this.readers = (this.readers ?? 0) + 1;
-        return typeof onValue === "function" ? (called.add(onValue), onValue(value)) : (value as unknown as Value);
-      },
-      typeof onError === "function" ? (error) => (called.add(onError), onError(error)) : undefined,
-    );
+    const result = super.then((value) => {
+      if (!decided.has(onValue as object)) this.readers = (this.readers ?? 0) + 1;
+      return typeof onValue === "function" ? onValue(value) : (value as unknown as Value);
+    }, onError);
     [this.readers, lastAsked] = [readers, undefined];
     return result;
   }
@@ -80,7 +112,26 @@ export class Pending<T> extends Promise<T> {
 export class Unread {
   readonly #taken = new Map<number, Pending<unknown>>();
   readonly #abandoned: number[] = [];
+  readonly #withheld: number[] = [];
   readonly #requests = new Set<number>();
+  readonly #carriers = new Map<number, Pending<unknown>[]>(); // For a wait, the losers that its signal has settled.
+  #last?: Success;
+
+  receive(outcome: Success, wait: Pending<unknown>): void {
+    this.#last = outcome;
+    this.note(outcome.ref, wait, "request" in outcome);
+  }
+
+  /** A wait has taken a signal after the function's end. */
+  withhold(outcome: Success): void {
+    if (!("request" in outcome)) this.#withheld.push(outcome.ref);
+  }
+
+  /** The loser of a race has got a value. If a signal has led to that, the value may be all that is left of it. */
+  noteCarrier(position: number, loser: Pending<unknown>): void {
+    if (this.#last?.seq !== position || "request" in this.#last) return;
+    this.#carriers.set(this.#last.ref, [...(this.#carriers.get(this.#last.ref) ?? []), loser]);
+  }
 
   note(ref: number, wait: Pending<unknown>, isRequest = false): void {
     if (!wait.readers) this.#taken.set(ref, wait);
@@ -89,7 +140,8 @@ export class Unread {
 
   /** Returns the refs of the waits whose signals a fork must get. */
   refs(): number[] {
-    return [...this.#taken].filter(([ref, wait]) => !wait.readers && !this.#requests.has(ref)).map(([ref]) => ref);
+    const unread = [...this.#taken].filter(([ref, wait]) => !wait.readers && !this.#requests.has(ref));
+    return [...unread.map(([ref]) => ref), ...this.#withheld];
   }
 
   abandon(ref: number): void {
@@ -103,5 +155,9 @@ export class Unread {
       if (execution.origin.isOld) execution.warn("a wait has taken a signal that the function has not read");
       else execution.commands.push({ text: `{"op":"unread","ref":${ref}}` });
     }
+    // Code has seen these signals, and may have handled them, so they are reported instead.
+    for (const [ref, carriers] of isEnd && !execution.origin.isOld ? this.#carriers : [])
+      if (!carriers.some((one) => one.readers))
+        execution.commands.push({ text: `{"op":"unread","ref":${ref},"dropped":true}` });
   }
 }

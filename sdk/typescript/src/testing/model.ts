@@ -25,6 +25,7 @@ interface Command {
   value: unknown;
   key?: unknown;
   names?: string[];
+  dropped?: boolean;
   child: number;
   instance?: number;
   output?: unknown;
@@ -340,7 +341,7 @@ export class Model {
   #carryOut(command: Command, run: Run | undefined): void {
     const { op, ref, name } = command;
     if (op === "cancel") return this.#cancelOperation(ref);
-    if (op === "unread") return this.#returnUnread(ref);
+    if (op === "unread") return command.dropped ? undefined : this.#returnUnread(ref);
     if (op === "publish") return void this.published.set(name, command.value);
     if (op === "label")
       return void (command.value === null ? this.labels.delete(name) : this.labels.set(name, command.value as string));

@@ -457,7 +457,7 @@ int code_fail(struct machine *machine, struct running *running, const struct cod
 	running->code->is.compensated = command->compensated;
 	buffer_clear(text);
 	if (command->error.details.size + command->error.caused_by.size + command->failures.size +
-	            command->handlers.size + command->unread.size !=
+	            command->handlers.size + command->unread.size + (size_t)command->caught !=
 	    0) {
 		struct json_writer json = {.out = text};
 		json_begin_object(&json, NULL);
@@ -468,6 +468,8 @@ int code_fail(struct machine *machine, struct running *running, const struct cod
 			json_write_raw(&json, "handlers", command->handlers);
 		if (command->unread.size != 0)
 			json_write_raw(&json, "unread", command->unread);
+		if (command->caught != 0)
+			json_write_int(&json, "caught", command->caught);
 		json_end_object(&json);
 		running->code->exception = text_create(buffer_slice(text));
 		buffer_clear(text);
@@ -520,9 +522,10 @@ static int apply_other(struct machine *machine, struct running *running, const s
 	struct error why;
 	switch (command->op) {
 	case CODE_CANCEL:
-		return operation_cancel(machine, running, command->ref);
+		return command->dropped ? child_drop(machine, running, command->ref)
+		                        : operation_cancel(machine, running, command->ref);
 	case CODE_UNREAD:
-		return wait_unread(machine, running, command->ref);
+		return wait_unread(machine, running, command->ref, command->dropped);
 	case CODE_REPLY:
 		return request_reply(machine, running, command);
 	case CODE_LABEL:

@@ -12,6 +12,7 @@
 #include "base/memory.h"
 #include "catalog/tables/code.h"
 #include "catalog/tables/forks.h"
+#include "catalog/tables/requests.h"
 #include "coordinator/state/instances/control.h"
 #include "coordinator/state/instances/instance_keys.h"
 #include "coordinator/state/instances/requests.h"
@@ -305,6 +306,26 @@ int child_abandon(struct machine *machine, const struct call *call, bool termina
 	return code;
 }
 
+int child_drop(struct machine *machine, struct running *running, uint32_t ref)
+{
+	const struct call *call = machine_call(machine, running->id, ref);
+	struct catalog_link link = {0};
+	int code = 0;
+	if (call != NULL && call->kind == INSTANCE_CALL_CHILD && call->state < CALL_DONE)
+		code = catalog_link_of_parent(machine->catalog, running->id, ref, &link);
+	if (code == 0 && link.started && !link.detached) {
+		msec since = machine_time_before(machine, machine->now, machine->settings.problem_quiet);
+		code = catalog_abandoned_put(machine->catalog, running->workflow->name, running->id, machine->now,
+		                             since);
+		if (code == 0)
+			code = history_format(machine, running->id, "child_warning", ref,
+			                      "{\"message\":\"the function ended without awaiting workflow %" PRIu64
+			                      ", which is therefore cancelled\"}",
+			                      link.child);
+	}
+	return code != 0 ? code : operation_cancel(machine, running, ref);
+}
+
 int child_leave_detached(struct machine *machine, struct call *call)
 {
 	struct catalog_link link = {0};
@@ -344,6 +365,13 @@ static int await_fork(struct machine *machine, struct catalog_link link, bool *r
 	return code != 0 ? code : await_existing(machine, &link);
 }
 
+static int pass_on_own_key(struct machine *machine, uint64_t child)
+{
+	struct catalog_instance row;
+	int code = catalog_instance_read(machine->catalog, child, &row);
+	return code != 0 || row.key.data == NULL ? code : instance_key_pass_on(machine, child);
+}
+
 int child_resume(struct machine *machine, struct call *call, const struct code_command *command, bool *ret_done,
                  struct error *error)
 {
@@ -365,6 +393,10 @@ int child_resume(struct machine *machine, struct call *call, const struct code_c
 		code = instance_retry(machine, &retry, stays, &answer, error);
 		text_release(answer.text);
 		*ret_done = answer.code == 0;
+		/* A new child replaces one that has compensated, and needs its key. */
+		if (code == 0 && !*ret_done && command->key.size != 0 && machine->version >= FEATURE_SETTLED_ENDS &&
+		    can_start(machine, command))
+			code = code_catalog_error(machine, pass_on_own_key(machine, link.child), error);
 		return code;
 	}
 	if (owned && was_cancelled)

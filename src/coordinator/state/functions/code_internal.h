@@ -151,7 +151,7 @@ int operation_record_cancelled(struct machine *machine, struct call *call);
 /* code_waits.c. Both do nothing unless the closed call is a wait that has taken a signal, which they queue again. */
 /* The journal loses the outcome, which the function must not have seen. */
 int wait_give_back(struct machine *machine, struct running *running, const struct catalog_call *row);
-int wait_unread(struct machine *machine, struct running *running, uint32_t ref);
+int wait_unread(struct machine *machine, struct running *running, uint32_t ref, bool drops);
 
 /* code_messages.c */
 /* Records the next messages, if the function is ready for them. It has answered all outcomes before `seen`. */
@@ -172,6 +172,8 @@ int operation_target(struct machine *machine, const struct call *call, const str
 int child_operation_begin(struct machine *machine, struct call *call, const struct code_command *command,
                           struct error *error);
 int child_abandon(struct machine *machine, const struct call *call, bool terminate);
+/* Cancels an operation, and reports its child if that cancels one. */
+int child_drop(struct machine *machine, struct running *running, uint32_t ref);
 /* Closes the call if it is the open start of a detached child, which needs its parent no longer. */
 int child_leave_detached(struct machine *machine, struct call *call);
 /* For a retry: takes up the previous child of a `start` if that is possible, and then sets `ret_done`. */

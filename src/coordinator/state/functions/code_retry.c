@@ -4,6 +4,7 @@
 #include "coordinator/state/functions/code_internal.h"
 
 #include "base/json.h"
+#include "base/json_reader.h"
 #include "catalog/tables/code.h"
 #include "coordinator/state/instances/chunks.h"
 
@@ -119,6 +120,50 @@ static int find_lost_progress(struct machine *machine, uint64_t id, uint64_t *re
 	return code;
 }
 
+/* Sets the answer if the retry would only await an instance again that has ended without a result. */
+static int check_awaited(struct machine *machine, uint64_t id, uint32_t ref, struct answer *ret_answer)
+{
+	struct catalog_link link;
+	struct catalog_instance row;
+	int code = catalog_link_of_parent(machine->catalog, id, ref, &link);
+	if (code != 0 || link.child == 0 || (code = catalog_instance_read(machine->catalog, link.child, &row)) != 0)
+		return code == ERR_NOT_FOUND ? 0 : code;
+	bool has_failed = slice_is(row.state, "failed");
+	if (has_failed ? !link.started : slice_is(row.state, "cancelled") && (!link.started || link.detached))
+		*ret_answer = answer_error(ERR_CONFLICT,
+		                           "workflow %" PRIu64 " would fail again: it awaits workflow %" PRIu64
+		                           ", which %s; if you have changed the function's code, use `retry --force`",
+		                           id, link.child,
+		                           has_failed ? "it has not started, so retry that one first" : "is cancelled");
+	return 0;
+}
+
+/* Sets the answer if the retry would not repeat what has led to the failure. */
+static int check_effect(struct machine *machine, uint64_t id, struct answer *ret_answer)
+{
+	struct buffer exception = BUFFER_EMPTY;
+	struct code_numbers numbers = {0};
+	struct slice failures = SLICE("[]"), caught = SLICE("");
+	int code = code_read_numbers(machine, id, &numbers);
+	if (code == 1 && (code = code_read_exception(machine, id, &exception)) == 0 && exception.size != 0) {
+		json_member(buffer_slice(&exception), SLICE("failures"), &failures);
+		json_member(buffer_slice(&exception), SLICE("caught"), &caught);
+	}
+	JSON_EACH (ref, failures) {
+		if (code == 0 && ret_answer->code == 0 && !numbers.compensated)
+			code = check_awaited(machine, id, (uint32_t)json_number(ref), ret_answer);
+	}
+	if (code == 0 && ret_answer->code == 0 && caught.size != 0 && !numbers.compensated)
+		*ret_answer = answer_error(
+			ERR_CONFLICT,
+			"workflow %" PRIu64 " would fail again: a retry does not repeat its failed operation %.*s, "
+			"because the function caught that error, and raised another without it as the cause; to repeat "
+			"it, use `fork --from %.*s`, or if you have changed the function's code, `retry --force`",
+			id, SLICE_ARGS(caught), SLICE_ARGS(caught));
+	buffer_finish(&exception);
+	return code;
+}
+
 int code_check_children(struct machine *machine, uint64_t id, struct answer *ret_answer)
 {
 	struct catalog_instance row;
@@ -127,8 +172,10 @@ int code_check_children(struct machine *machine, uint64_t id, struct answer *ret
 		return 0;
 	int code = machine_flush(machine);
 	if (code == 0 && (code = catalog_instance_read(machine->catalog, id, &row)) == 0 &&
-	    slice_is(row.state, "failed") && registry_find(machine->registry, row.process, row.version)->duties != NULL)
-		code = find_lost_progress(machine, id, &child);
+	    slice_is(row.state, "failed") &&
+	    registry_find(machine->registry, row.process, row.version)->duties != NULL &&
+	    (code = find_lost_progress(machine, id, &child)) == 0 && child == 0)
+		code = check_effect(machine, id, ret_answer);
 	if (child != 0)
 		*ret_answer = answer_error(ERR_CONFLICT,
 		                           "workflow %" PRIu64

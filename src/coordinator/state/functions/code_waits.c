@@ -115,7 +115,7 @@ static int return_unread(struct machine *machine, struct running *running, const
 	return code != 0 ? code : offer_to_waits(machine, running, name);
 }
 
-int wait_unread(struct machine *machine, struct running *running, uint32_t ref)
+int wait_unread(struct machine *machine, struct running *running, uint32_t ref, bool drops)
 {
 	struct arena arena = {0};
 	struct buffer name = BUFFER_EMPTY;
@@ -123,7 +123,10 @@ int wait_unread(struct machine *machine, struct running *running, uint32_t ref)
 	int code = operation_read(machine, &arena, running->id, ref, &row);
 	if (code == 0 && ref >= running->code->is.first_ref && has_signal(&row)) {
 		append_name(&row, &name);
-		code = return_unread(machine, running, &row, buffer_slice(&name));
+		code = drops ? signal_dropped(machine, running, buffer_slice(&name),
+		                              "it went to a task whose result the function has not read, such as the "
+		                              "loser of a race; await that task, or race the wait itself")
+		             : return_unread(machine, running, &row, buffer_slice(&name));
 	}
 	buffer_finish(&name);
 	arena_finish(&arena);

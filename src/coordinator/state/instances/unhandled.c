@@ -2,6 +2,7 @@
 #include "coordinator/state/instances/unhandled.h"
 
 #include "base/json_reader.h"
+#include "catalog/tables/forks.h"
 #include "coordinator/state/functions/code_internal.h"
 #include "coordinator/state/instances/requests.h"
 #include "coordinator/state/instances/signals.h"
@@ -14,7 +15,7 @@ static int note_problem(struct machine *machine, uint64_t instance, struct error
 	msec since = machine_time_before(machine, machine->now, machine->settings.problem_quiet);
 	return code_catalog_error(
 		machine,
-		catalog_unhandled_put(machine->catalog, instance, machine->version >= FEATURE_SETTLED_ENDS, since),
+		catalog_unhandled_put(machine->catalog, instance, machine->version >= FEATURE_SETTLED_ENDS, since, 0),
 		error);
 }
 
@@ -91,6 +92,37 @@ int unhandled_end(struct machine *machine, struct running *running, const char *
 		return 0;
 	return catalog_queued_signals(machine->catalog, running->id, completes, report_queued,
 	                              &(struct visit){machine, running, NULL});
+}
+
+static int count_queued(void *count, const struct queued_signal *signal)
+{
+	*(uint64_t *)count += !signal->is_settled;
+	return 0;
+}
+
+int unhandled_delete(struct machine *machine, uint64_t id)
+{
+	struct catalog_instance row;
+	struct code_numbers numbers = {0};
+	struct buffer unread = BUFFER_EMPTY;
+	uint64_t fork = 0;
+	if (machine->version < FEATURE_SETTLED_ENDS)
+		return 0;
+	int code = catalog_instance_read(machine->catalog, id, &row);
+	if (code != 0 || !slice_is(row.state, "failed"))
+		return code;
+	if ((code = catalog_fork_in_force(machine->catalog, id, &fork)) != 0 || fork != 0)
+		return code;
+	if ((code = code_read_numbers(machine, id, &numbers)) == 1)
+		code = code_read_refs(machine, id, "unread", &unread);
+	uint64_t count = numbers.dropped + (unread.size != 0 ? json_count(buffer_slice(&unread)) : 0);
+	buffer_finish(&unread);
+	if (code == 0)
+		code = catalog_queued_signals(machine->catalog, id, false, count_queued, &count);
+	msec since = machine_time_before(machine, machine->now, machine->settings.problem_quiet);
+	for (; code == 0 && count > 0; count--)
+		code = catalog_unhandled_put(machine->catalog, id, true, since, machine->now);
+	return code;
 }
 
 /* The fork may have another version, which need not take the signal. */
