@@ -1,6 +1,7 @@
 """The files and the output of a submitted job, and the log of a failure, last as long as their job or instance."""
 
 import os
+import signal
 import subprocess
 import unittest
 
@@ -75,6 +76,12 @@ class JobFiles(FileTest):
         self.run_ok("job", "run", self.root / "fine.flow")
         self.assertIn("keeps no files", self.run_failing("job", "files", "fine", self.root / "none"))
         until(lambda: not self.node.sql("SELECT 1 FROM job WHERE name = 'fine'"))
+        (self.root / "tar").write_text("#!/bin/sh\n: >half; kill $PPID; exit 1\n")
+        (self.root / "tar").chmod(0o755)
+        command = [CLUSTERCTL, "--data-dir", self.node.directory, "job", "files", str(job), self.root / "so-far"]
+        interrupted = subprocess.run(command, env={**os.environ, "PATH": str(self.root)}, timeout=60 * SLOWNESS,
+                                     check=False)
+        self.assertEqual((interrupted.returncode, os.listdir(self.root / "so-far")), (-signal.SIGTERM, []))
         self.run_ok("job", "files", job, self.root / "so-far")
         self.assertEqual(self.tree(self.root / "so-far"), {"0/index": "0\n"})
         self.assertEqual(self.run_ok("job", "logs", job, "--task", "0"), "0\n")

@@ -29,7 +29,14 @@ int interrupt_open(void)
 	return signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
-static void interrupt_allow(void)
+void interrupt_defer(void)
+{
+	sigset_t signals;
+	fill(&signals);
+	sigprocmask(SIG_BLOCK, &signals, NULL);
+}
+
+void interrupt_allow(void)
 {
 	sigset_t signals;
 	fill(&signals);

@@ -6,7 +6,10 @@
 
 /* A descriptor that can be read when one has come; until it is closed neither ends the process. */
 int interrupt_open(void);
-/* Whether one has come while the descriptor is open. */
+/* One that comes after the first of these calls ends the process only at the second. */
+void interrupt_defer(void);
+void interrupt_allow(void);
+/* Whether one has come while the descriptor is open, or while they are deferred. */
 bool interrupt_has_come(void);
 /* The exit code for the one that has come; 0: none has. */
 int interrupt_close(int descriptor);

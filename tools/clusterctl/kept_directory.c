@@ -2,6 +2,7 @@
 #include "kept_directory.h"
 
 #include "ask.h"
+#include "interrupt.h"
 
 #include "base/memory.h"
 #include "os/file.h"
@@ -101,34 +102,43 @@ static int download(struct context *context, Clusterd__Wire__Request *request, C
 	return code;
 }
 
-int kept_directory_download(struct context *context, Clusterd__Wire__Request *request,
-                            Clusterd__Wire__ContinueVolume *stream, const char *target)
+/* An interruption waits until the staged directory is gone. */
+static int extract(struct context *context, int archive, const char *target)
 {
 	char *stage = mem_format("%s.partial-XXXXXX", target);
-	bool has_stage = mkdtemp(stage) != NULL;
-	char *archive = mem_format("%s.tar", stage);
-	int file = has_stage ? open(archive, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600) : -1;
 	const struct program_call tar = {
 		.argv = PROGRAM_ARGV("tar", "--extract", "--file=-", "--no-same-owner", "--no-same-permissions"),
 		.env = (const char *const[]){NULL}, /* TAR_OPTIONS must not apply */
-		.input_file = file,
+		.input_file = archive,
 		.directory = stage,
 		.package = "tar",
 	};
-	int code = file >= 0 && unlink(archive) == 0
-	                   ? download(context, request, stream, file)
-	                   : error_set(&context->error, ERR_IO, "cannot create %s: %s", target, strerror(errno));
-	if (code == 0) {
-		lseek(file, 0, SEEK_SET);
-		code = program_run(&tar, &context->error);
-	}
+	lseek(archive, 0, SEEK_SET);
+	interrupt_defer();
+	bool has_stage = mkdtemp(stage) != NULL;
+	int code = has_stage ? program_run(&tar, &context->error)
+	                     : error_set(&context->error, ERR_IO, "cannot create %s: %s", target, strerror(errno));
 	if (code == 0)
 		code = kept_directory_install(context, stage, target);
 	if (code != 0 && has_stage)
 		file_remove_tree(stage);
+	interrupt_allow();
+	mem_free(stage);
+	return code;
+}
+
+int kept_directory_download(struct context *context, Clusterd__Wire__Request *request,
+                            Clusterd__Wire__ContinueVolume *stream, const char *target)
+{
+	char *archive = mem_format("%s.partial-XXXXXX", target);
+	int file = mkostemp(archive, O_CLOEXEC);
+	int code = file >= 0 && unlink(archive) == 0
+	                   ? download(context, request, stream, file)
+	                   : error_set(&context->error, ERR_IO, "cannot create %s: %s", target, strerror(errno));
+	if (code == 0)
+		code = extract(context, file, target);
 	if (file >= 0)
 		close(file);
 	mem_free(archive);
-	mem_free(stage);
 	return code;
 }

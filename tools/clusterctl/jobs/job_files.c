@@ -1,6 +1,7 @@
 /* `job files`: fetches the working files of a submitted job from the nodes that ran the last attempts of its tasks, and
  * deletes them there. Nothing is deleted before its copy is on the local disk, and no local file is overwritten. */
 #include "ask.h"
+#include "interrupt.h"
 #include "jobs/job_query.h"
 #include "kept_directory.h"
 #include "logs.h"
@@ -59,7 +60,8 @@ static int fetch_output(const struct fetch *fetch, const struct attempt *attempt
 	struct reply reply;
 	int file = -1;
 	int code = 0;
-	for (int64_t offset = 0, size = 1; size > 0 && code == 0; offset += size) {
+	interrupt_defer();
+	for (int64_t offset = 0, size = 1; size > 0 && code == 0 && !interrupt_has_come(); offset += size) {
 		if ((code = read_piece(&source, offset, PIECE_SIZE, &reply)) != 0) {
 			code = code == ERR_NOT_FOUND && offset == 0 ? 0 : code;
 			break;
@@ -74,8 +76,10 @@ static int fetch_output(const struct fetch *fetch, const struct attempt *attempt
 	}
 	if (file >= 0)
 		close(file);
-	if (file >= 0 && (code != 0 || (code = kept_directory_install(context, stage, path)) != 0))
+	if (file >= 0 &&
+	    (code != 0 || interrupt_has_come() || (code = kept_directory_install(context, stage, path)) != 0))
 		unlink(stage);
+	interrupt_allow();
 	mem_free(stage);
 	mem_free(path);
 	return code;
