@@ -189,6 +189,8 @@ int backup_read_snapshots(struct backup *backup, struct backup_snapshots *ret_sn
 bool backup_is_same(const struct backup_snapshot *a, const struct backup_snapshot *b); /* they are of one backup */
 /* Whether it is the newest copy of a host path. That is never removed, since no catalog row keeps the path in later backups. */
 bool backup_is_newest_of_path(const struct backup_snapshots *snapshots, const struct backup_snapshot *one);
+/* Whether a later backup is complete. A path that such a backup lacks was forgotten, skipped or deleted. */
+bool backup_is_superseded(const struct backup_snapshots *snapshots, const struct backup_snapshot *one);
 /* Finds the last snapshot of a backup. `id` and `origin` may be "", for the newest and for the only one. */
 int backup_choose(const struct backup_snapshots *snapshots, const char *id, const char *origin,
                   const struct backup_snapshot **ret_snapshot);
@@ -283,6 +285,8 @@ int backup_restore_files(struct backup *backup); /* the same, but it fails if an
 
 /* ---- host_paths.c ---- */
 
+/* Has the leader record the declared paths that have files. The catalog has them once the caller's next write has succeeded. */
+int backup_find_host_paths(struct backup *backup);
 /* The paths that have a method, as volumes whose name starts with a slash. It prints those that are left out. */
 int backup_list_host_paths(struct backup *backup, struct backup_volume **ret_paths, size_t *ret_count);
 

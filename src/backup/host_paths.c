@@ -1,4 +1,4 @@
-/* Finds the paths of nodes that jobs write to, or have written to. Each is saved like a shared volume of the jobs on that
+/* Finds the paths of nodes that jobs and steps write to, or have written to. Each is saved like a shared volume of the jobs on that
  * node, under its path as the name. A path that the catalog does not track, because it is on a network file system or is
  * no file or directory, is saved only if an active job gives it a `backup` method. */
 #include "backup/backup.h"
@@ -35,6 +35,14 @@ static bool is_deleted(struct backup *backup, const struct backup_volume *path)
 	return body.node != 0 &&
 	       backup_ask(backup, BACKUP_REQUEST(PREPARE_VOLUME, prepare_volume, &body), SLICE("")) == 0 &&
 	       !json_get_bool(backup->payload, "exists");
+}
+
+int backup_find_host_paths(struct backup *backup)
+{
+	Clusterd__Wire__ListCopies body = CLUSTERD__WIRE__LIST_COPIES__INIT;
+	return backup_ask(backup, BACKUP_REQUEST(LIST_COPIES, list_copies, &body), SLICE("")) == 0
+	               ? EXIT_SUCCESS
+	               : backup_fail("cannot look for host paths: %s", backup->error.text);
 }
 
 int backup_list_host_paths(struct backup *backup, struct backup_volume **ret_paths, size_t *ret_count)

@@ -214,6 +214,15 @@ bool backup_is_newest_of_path(const struct backup_snapshots *snapshots, const st
 	return one->path != NULL;
 }
 
+bool backup_is_superseded(const struct backup_snapshots *snapshots, const struct backup_snapshot *one)
+{
+	for (const struct backup_snapshot *newer = snapshots->all; newer < one; newer++) {
+		if (newer->complete && strcmp(newer->origin, one->origin) == 0 && !backup_is_same(newer, one))
+			return true;
+	}
+	return false;
+}
+
 void backup_describe(struct json_writer *json, const struct backup_snapshot *last)
 {
 	struct tm start = {0};

@@ -23,7 +23,10 @@ static int commit(struct backup *backup, const char *origin, const char *id, str
 }
 
 /* The run that took a backup is part of it, so it starts again in the restored cluster, and pauses the schedule. It stops
- * its own job, which then counts neither as a backup nor as a failed one. */
+ * its own job, which then counts neither as a backup nor as a failed one.
+ *
+ * `backup resume` allows backups before it resumes the schedule. If it has done both just before the pause, the second look
+ * sees that, and the pause is undone. */
 static int refuse_if_paused(struct backup *backup)
 {
 	Clusterd__Wire__ControlSchedule pause = CLUSTERD__WIRE__CONTROL_SCHEDULE__INIT;
@@ -38,6 +41,12 @@ static int refuse_if_paused(struct backup *backup)
 	pause.action = CLUSTERD__WIRE__SCHEDULE_ACTION__SCHEDULE_PAUSE;
 	if (pause.job != 0)
 		backup_tell(backup, BACKUP_REQUEST(CONTROL_SCHEDULE, control_schedule, &pause), SLICE(""));
+	if (backup_is_paused(backup, &paused) == EXIT_SUCCESS && !paused) {
+		pause.action = CLUSTERD__WIRE__SCHEDULE_ACTION__SCHEDULE_RESUME;
+		return pause.job == 0 ? EXIT_SUCCESS
+		                      : backup_tell(backup, BACKUP_REQUEST(CONTROL_SCHEDULE, control_schedule, &pause),
+		                                    SLICE(""));
+	}
 	code = backup_fail(BACKUP_PAUSED_TEXT);
 	stop.job = strtoull(backup->job, NULL, 10);
 	backup_tell(backup, BACKUP_REQUEST(STOP_JOB, stop_job, &stop), SLICE(""));
@@ -59,6 +68,8 @@ static int begin(struct backup *backup, const char **ret_origin, char *id, size_
 	strftime(id, id_size, "%Y%m%dT%H%M%SZ", gmtime_r(&now, &parts));
 	if (code == EXIT_SUCCESS)
 		code = backup_load_history(backup, id);
+	if (code == EXIT_SUCCESS)
+		code = backup_find_host_paths(backup);
 	return code != EXIT_SUCCESS ? code : backup_put(backup, BACKUP_KEY_CURRENT, id);
 }
 

@@ -76,7 +76,7 @@
 	HASHED("expired_job", "name", "Outcomes of jobs that retention has deleted") \
 	HASHED("node_restart", "node", "Nodes whose daemon has stopped on purpose") \
 	HASHED("volume", "job, name, task", "Volumes and their nodes") \
-	HASHED("host_path", "job, task, path, node", "Paths of nodes to which tasks have written") \
+	HASHED("host_path", "job, task, path, node", "Paths of nodes that tasks and steps write to") \
 	HASHED("schedule", "job", "Paused, backfilled or waiting periodic jobs") \
 	HASHED("schedule_queue", "job, backfill, due_ms", "Scheduled times that wait for their run") \
 	HASHED("schedule_skip", "job, seq", "Scheduled times that got no run") \

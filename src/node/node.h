@@ -560,6 +560,8 @@ struct own_copies {
 void node_set_own_copies(struct node *node, struct own_copies own);
 /* Lists all data as the nodes have last reported it. Only the leader may call it. Returns 0 or an error of the catalog. */
 int node_take_inventory(struct node *node, struct copy_inventory *inventory);
+/* Proposes the stamps that the nodes have found for that inventory's host paths, unless the node no longer leads. */
+void node_record_host_paths(struct node *node, const struct copy_inventory *inventory);
 /* Returns whether a server has its vote and its stored files, and a new replica of the store has its first copy.
  * `status --wait` waits for this. */
 bool node_has_joined(const struct node *node);

@@ -13,6 +13,10 @@
  * keep track of such paths. The empty stamp is that of a missing path, or means that any stamp will do. */
 #define HOST_PATH_NOT_LOCAL "-"
 
+/* The catalog has this in place of the stamp of a path that was given up, so that its files are not found again. */
+#define HOST_PATH_FORGOTTEN "forgotten"
+#define HOST_PATH_COUNTS "stamp <> '" HOST_PATH_FORGOTTEN "'" /* This is a condition in SQL. */
+
 #define HOST_PATH_REMEDY                                                                                     \
 	"mount its disk, or accept what is there now with `clusterctl host-path adopt`, or give it up with " \
 	"`clusterctl host-path forget`"

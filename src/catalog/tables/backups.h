@@ -4,6 +4,7 @@
 #define CLUSTERD_CATALOG_BACKUPS_H
 
 #include "base/buffer.h"
+#include "records/host_path_stamp.h"
 #include "records/volume_stamp.h"
 
 #define BACKUP_KEY_PREFIX "cluster_backup/"
@@ -66,7 +67,7 @@
 	"  AND a.state <> 'stopped' GROUP BY j.name, a.task)," \
 	" place AS (SELECT m.name, m.path, n.name AS node, iif(l.state = 'running', l.id, NULL) AS allocation" \
 	"  FROM mount AS m JOIN latest AS l USING (name) JOIN node AS n ON n.id = l.node" \
-	"  UNION ALL SELECT job, path, node, NULL FROM " stamps ")," \
+	"  UNION ALL SELECT job, path, node, NULL FROM " stamps " WHERE " HOST_PATH_COUNTS ")," \
 	" user AS (SELECT m.path, m.node, json_object('name', m.name, 'active', (m.name, m.path) IN mount," \
 	"  'allocation', max(m.allocation), 'method', json((SELECT e.value FROM job_setting AS s, json_each(s.value) AS e" \
 	"   WHERE s.name = m.name AND s.setting = 'backup' AND e.key = m.path AND s.version = coalesce(" \
@@ -76,7 +77,7 @@
 	" SELECT json_group_array(json(path)) FROM (SELECT json_object('job', 'all-jobs', 'name', path, 'task', 0," \
 	"  'node', node, 'node_id', (SELECT max(id) FROM node WHERE name = user.node AND state = 'alive')," \
 	"  'stamp', (SELECT coalesce(max(iif(h.job = '', NULL, h.stamp)), max(h.stamp)) FROM " stamps " AS h" \
-	"   WHERE h.node = user.node AND h.path = user.path)," \
+	"   WHERE h.node = user.node AND h.path = user.path AND " HOST_PATH_COUNTS ")," \
 	"  'users', json_group_array(json(user))) AS path FROM user GROUP BY node, user.path ORDER BY node, user.path)"
 
 /* The rows of the key BACKUP_KEY_LIST, newest first. */
@@ -93,11 +94,11 @@
 	"  UNION ALL SELECT substr(key, length('reencrypted_ms.') + 1), CAST(value AS INTEGER) FROM meta" \
 	"  WHERE key GLOB 'reencrypted_ms.*') WHERE until >= (SELECT min(time_ms) FROM (" BACKUP_LIST_SQL ")) ORDER BY 1)"
 
-/* A JSON array with [NODE, JOBS] for each node on which tasks of submitted jobs have ended. */
+/* A JSON array with [NODE, JOBS] for each node on which tasks of submitted jobs have ended. Only such a job has a program. */
 #define SUBMITTED_JOBS_SQL \
 	"SELECT json_group_array(json_array(node, jobs)) FROM (SELECT a.node, iif(min(j.id) = max(j.id), '', min(j.id) || ' to ')" \
-	" || max(j.id) AS jobs FROM process AS p CROSS JOIN job AS j USING (name, version) CROSS JOIN allocation AS a" \
-	" ON a.job = j.id WHERE p.kind = 'job' AND instr(p.source, 'program = {path: ') AND j.type = 'batch'" \
+	" || max(j.id) AS jobs FROM definition_reference AS r CROSS JOIN job AS j USING (name, version)" \
+	" CROSS JOIN allocation AS a ON a.job = j.id WHERE r.kind = 'retry_program' AND j.type = 'batch'" \
 	" AND a.finished_ms IS NOT NULL GROUP BY a.node)"
 
 #define BACKUP_STATEMENTS(X) \

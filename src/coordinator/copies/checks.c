@@ -26,17 +26,20 @@ void inventory_write_items(const struct copy_inventory *inventory, const struct 
 		json_write_string(&json, "kind", data_kind_names[data->kind]);
 		json_write_string(&json, "name", data->name);
 		json_write_string(&json, "stamp", data->stamp);
+		json_write_bool(&json, "sought", data->is_sought);
 		json_end_object(&json);
 	}
 	json_end_array(&json);
 }
 
 /* A path that is not there may be on a disk that is not mounted, so its node still has the last copy. */
-static void take_item(struct data_set *data, long long check)
+static void take_item(struct data_set *data, long long check, const char *stamp)
 {
 	struct data_copy *copy = &data->copies[0];
-	if (check == ITEM_NOT_LOCAL || (check == ITEM_MISSING && data->is_optional))
+	if (check == ITEM_NOT_LOCAL || (check == ITEM_MISSING && (data->is_optional || data->is_sought)))
 		data->count = 0;
+	if (check == ITEM_PRESENT && data->unstamped_user != NULL)
+		data->stamp = stamp;
 	copy->state = check == ITEM_PRESENT ? COPY_WHOLE : COPY_MISSING;
 	copy->has_data = check != ITEM_MISSING || data->kind != DATA_VOLUME;
 }
@@ -53,7 +56,8 @@ void inventory_take_check(struct copy_inventory *inventory, struct member_facts 
 {
 	const struct slice items = json_get(response, "items");
 	long long store = json_get_number(response, "store");
-	struct slice item = {0};
+	const struct slice stamps = json_get(response, "stamps");
+	struct slice item = {0}, stamp = {0};
 	if (member->presence != MEMBER_LIVE || !member->can_check)
 		return;
 	if (response.size == 0) {
@@ -68,7 +72,8 @@ void inventory_take_check(struct copy_inventory *inventory, struct member_facts 
 	member->has_unshared_writes = json_get_bool(response, "unshared");
 	for (struct data_set *data = inventory->first; data != NULL; data = data->next) {
 		if (is_item_of(data, member) && json_step(items, &item))
-			take_item(data, json_number(item));
+			take_item(data, json_number(item),
+			          json_step(stamps, &stamp) ? json_keep(&inventory->arena, stamp) : "");
 		else if (data->kind == DATA_JOB_FILES && is_only_on(data, member))
 			data->count = 0; /* The response says which of those jobs have left files. */
 	}

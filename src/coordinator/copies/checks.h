@@ -1,10 +1,11 @@
 /* Corrects the inventory by what the members find on their disks now. The inventory is built from what they have said earlier,
  * so it does not know of a member that has just stopped, or of files that were deleted behind a member's back.
  *
- * The leader sends each running member the list of its single copies, as [{"kind", "name", "stamp"}]. The member responds with
- * a JSON object that has these members:
+ * The leader sends each running member the list of its single copies, as [{"kind", "name", "stamp", "sought"}]. The member
+ * responds with a JSON object that has these members:
  *
  *   items       A number for each entry of that list, which is an enum item_check.
+ *   stamps      For each entry, the stamp that a host path has now.
  *   files       On a server, {"known", "any", "missing", "bytes"}. It lacks `missing` files of those that it must have.
  *   job_files   Names the submitted jobs whose working files it keeps, or is empty.
  *   store       The state of its replica, which is an enum replica_report.
@@ -17,7 +18,7 @@
 /* The numbers are sent between nodes. */
 enum item_check {
 	ITEM_PRESENT,
-	ITEM_MISSING,
+	ITEM_MISSING,   /* A sought path is also missing if it is empty, or if the node keeps work from it. */
 	ITEM_OTHER,     /* The directory is there, but has the wrong stamp. */
 	ITEM_NOT_LOCAL, /* The path is on a network file system. */
 };

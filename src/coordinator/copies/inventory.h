@@ -99,6 +99,9 @@ struct data_set {
 	const char *name;
 	const char *stamp; /* The catalog expects this stamp of a volume or host path. It may be empty. */
 	bool is_optional;  /* No job relies on the host path, so it is listed only while it exists. */
+	bool is_sought;    /* The host path is only declared, so it is listed only if its node finds files there. */
+	/* If the catalog lacks the stamp of a host path, the one that its node finds is recorded for this job or process. */
+	const char *unstamped_user;
 	struct data_copy *copies;
 	size_t count;
 	struct data_set *next;

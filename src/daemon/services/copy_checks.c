@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "coordinator/copies/checks.h"
 #include "coordinator/file_inventory.h"
+#include "daemon/services/node_isolation.h"
 #include "daemon/services/volume_service.h"
 #include "executor/tasks/host_paths.h"
 #include "executor/tasks/retention.h"
@@ -62,7 +63,8 @@ struct check {
 	char **kept_paths; /* of the results of submitted jobs; `kept` has their jobs */
 	struct held_directory *kept;
 	size_t kept_count;
-	struct buffer verdicts, jobs;
+	struct isolation_policy policy;
+	struct buffer verdicts, stamps, jobs;
 	struct file_ids missing;
 	bool knows_files, has_files, lacks_volume;
 };
@@ -78,9 +80,8 @@ static enum item_check check_volume(struct check *check, const char *name, const
 	return verdict == VOLUME_CURRENT ? ITEM_PRESENT : verdict == VOLUME_MISSING ? ITEM_MISSING : ITEM_OTHER;
 }
 
-static enum item_check check_item(struct check *check, struct slice item)
+static enum item_check check_item(struct check *check, struct slice item, char found[HOST_PATH_STAMP_SIZE])
 {
-	char found[HOST_PATH_STAMP_SIZE];
 	const char *name = json_keep(&check->arena, json_get(item, "name"));
 	const char *stamp = json_keep(&check->arena, json_get(item, "stamp"));
 	if (json_is(json_get(item, "kind"), data_kind_names[DATA_VOLUME]))
@@ -91,7 +92,9 @@ static enum item_check check_item(struct check *check, struct slice item)
 	mem_free(path);
 	if (found[0] == '\0' || !matches)
 		return found[0] == '\0' ? ITEM_MISSING : ITEM_OTHER;
-	return strcmp(found, HOST_PATH_NOT_LOCAL) == 0 ? ITEM_NOT_LOCAL : ITEM_PRESENT;
+	if (strcmp(found, HOST_PATH_NOT_LOCAL) == 0)
+		return ITEM_NOT_LOCAL;
+	return !json_get_bool(item, "sought") || host_path_has_data(name, &check->policy) ? ITEM_PRESENT : ITEM_MISSING;
 }
 
 static void check_files(struct check *check)
@@ -140,10 +143,16 @@ static void read_disk(struct job *job)
 {
 	struct check *check = (struct check *)job;
 	struct json_writer json = {.out = &check->verdicts};
+	struct json_writer stamps = {.out = &check->stamps};
 	json_begin_array(&json, NULL);
-	JSON_EACH (item, check->items)
-		json_write_uint(&json, NULL, check_item(check, item));
+	json_begin_array(&stamps, NULL);
+	JSON_EACH (item, check->items) {
+		char found[HOST_PATH_STAMP_SIZE] = "";
+		json_write_uint(&json, NULL, check_item(check, item, found));
+		json_write_string(&stamps, NULL, found);
+	}
 	json_end_array(&json);
+	json_end_array(&stamps);
 	check_job_files(check);
 	if (check->catalog_path != NULL)
 		check_files(check);
@@ -156,6 +165,7 @@ static void free_check(struct job *job)
 	struct check *check = (struct check *)job;
 	file_ids_finish(&check->missing);
 	buffer_finish(&check->verdicts);
+	buffer_finish(&check->stamps);
 	buffer_finish(&check->jobs);
 	mem_free(check->kept);
 	arena_finish(&check->arena);
@@ -172,6 +182,7 @@ static void respond(const struct check *check)
 		bytes += check->missing.all[i].size != FILE_SIZE_UNKNOWN ? check->missing.all[i].size : 0;
 	json_begin_object(&json, NULL);
 	json_write_raw(&json, "items", buffer_slice(&check->verdicts));
+	json_write_raw(&json, "stamps", buffer_slice(&check->stamps));
 	json_begin_object(&json, "files");
 	json_write_bool(&json, "known", check->knows_files);
 	json_write_bool(&json, "any", check->has_files || !replicator_is_empty(programs_replicator(options->programs)));
@@ -287,6 +298,7 @@ static int begin_check(struct copy_checks *checks, uint64_t connection, uint32_t
 	                                                                        : "[]");
 	check->file_directory = keep(&check->arena, mem_format("%s/programs", checks->options.config->data_dir));
 	check->volume_directory = keep(&check->arena, volume_directory_of(checks->options.config));
+	check->policy = node_isolation_policy(checks->options.config, &check->arena);
 	TAILQ_INSERT_TAIL(&checks->all, check, link);
 	checks->count++;
 	if (has_store(checks)) {
@@ -347,6 +359,7 @@ bool copy_checks_hand_over(struct copy_checks *checks)
 
 struct count {
 	struct gathering gathering; /* first */
+	struct node *node;
 	struct copy_inventory inventory;
 	uint64_t index;
 };
@@ -378,6 +391,7 @@ static void write_count(struct gathering *gathering, struct json_writer *json)
 			inventory_take_check(inventory, member, gathering->parts[i]);
 	}
 	inventory_end_checks(inventory);
+	node_record_host_paths(((struct count *)gathering)->node, inventory);
 	inventory_print(inventory, &text);
 	for (size_t i = 0; i < sizeof members / sizeof *members; i++)
 		json_write_raw(json, members[i], json_get(buffer_slice(&text), members[i]));
@@ -403,6 +417,7 @@ int copy_checks_request(struct copy_checks *checks, uint64_t connection, uint32_
 		inventory_finish(&inventory);
 		return ERR_BUSY;
 	}
+	count->node = checks->options.node;
 	count->inventory = inventory;
 	count->index = node_applied_index(checks->options.node);
 	return 0;

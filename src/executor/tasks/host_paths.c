@@ -5,6 +5,8 @@
 #include "base/json_writer.h"
 #include "executor/tasks/allocations_internal.h"
 
+#include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
 #include <linux/magic.h>
@@ -91,6 +93,44 @@ bool host_path_check(const char *path, const char *expected, char ret_stamp[HOST
 	read_stamp(path, boot, ret_stamp);
 	return expected[0] == '\0' || strcmp(expected, ret_stamp) == 0 ||
 	       (expected_boot != NULL && strcmp(expected_boot + 1, boot) != 0);
+}
+
+/* A directory is within itself. */
+static bool is_within(const char *path, const char *directory)
+{
+	char *inner = realpath(path, NULL);
+	char *outer = realpath(directory, NULL);
+	size_t size = outer != NULL && strcmp(outer, "/") != 0 ? strlen(outer) : 0;
+	bool within = inner != NULL && outer != NULL && strncmp(inner, outer, size) == 0 &&
+	              (inner[size] == '\0' || inner[size] == '/');
+	free(inner);
+	free(outer);
+	return within;
+}
+
+static bool may_be_written(const char *path, const struct isolation_policy *policy)
+{
+	bool is_allowed = !policy->strict;
+	for (size_t i = 0; i < policy->writable.count; i++)
+		is_allowed |= is_within(path, policy->writable.all[i].data);
+	for (size_t i = 0; i < policy->hidden.count; i++)
+		is_allowed &= !is_within(path, policy->hidden.all[i].data) &&
+		              !is_within(policy->hidden.all[i].data, path);
+	return is_allowed;
+}
+
+bool host_path_has_data(const char *path, const struct isolation_policy *policy)
+{
+	if (!may_be_written(path, policy))
+		return false;
+	DIR *directory = opendir(path);
+	if (directory == NULL)
+		return errno != ENOENT;
+	bool has_entry = false;
+	for (const struct dirent *entry; !has_entry && (entry = readdir(directory)) != NULL;)
+		has_entry = strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0;
+	closedir(directory);
+	return has_entry;
 }
 
 static struct slice keep_if_changed(struct task *task, struct slice kept, struct slice text)

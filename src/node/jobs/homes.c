@@ -6,11 +6,13 @@
 
 #include "base/memory.h"
 #include "catalog/tables/jobs/job_history.h"
+#include "catalog/tables/jobs/host_paths.h"
 #include "coordinator/assignment.h"
 #include "coordinator/state/jobs/awaited_nodes.h"
 #include "coordinator/state/jobs/host_paths.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #define NO_ROOM "the volume of task %u is on %s, which has no room for the task or does not match its settings"
 
@@ -33,6 +35,22 @@ const struct node_use *homes_live_node(const struct node *node, const char *name
 	return NULL;
 }
 
+bool homes_may_use(const struct node *node, const struct job_settings *settings, struct slice name)
+{
+	bool is_member = false;
+	for (const struct node_use *use = machine_nodes(node->machine); use != NULL; use = use->hh.next) {
+		if (use->left || !slice_is(name, use->name))
+			continue;
+		if (scheduler_node_matches(node->placing->scheduler, use->id, settings))
+			return true;
+		is_member = true;
+	}
+	bool is_listed = settings->node_count == 0;
+	for (uint32_t i = 0; i < settings->node_count; i++)
+		is_listed |= slice_equal(settings->nodes[i], name);
+	return !is_member && is_listed;
+}
+
 /* Whether the task would get a new volume, although a node that has not joined since a restore may have it. */
 static bool awaits_node(const struct node *node, const struct job *job, const struct volume_home *home,
                         struct buffer *name)
@@ -41,16 +59,62 @@ static bool awaits_node(const struct node *node, const struct job *job, const st
 	return home->bound == 0 && count > 0 && machine_awaits_volumes(node->machine, job, name);
 }
 
-/* Returns whether a host path ties the task to a node. It sets `ret_home` in that case, also if that node is away. */
+/* The same task of another service may have written to a path of this one, as before a change of the name. */
+struct predecessor {
+	const struct node *node;
+	const struct definition *definition;
+	uint32_t task;
+	struct path_home home;
+	bool has_ended; /* No active job of that name has the path any more. */
+};
+
+static void note_predecessor(void *context, const struct catalog_host_path *row)
+{
+	struct predecessor *found = context;
+	struct machine *machine = found->node->machine;
+	if (found->has_ended || row->task != found->task)
+		return;
+	const struct definition *other = registry_find(machine_registry(machine), row->job, 0);
+	if (other == NULL || other->job == NULL || other->job->type != JOB_SERVICE ||
+	    job_skips_host_path(other->job, row->path) ||
+	    !homes_may_use(found->node, found->definition->job, row->node))
+		return;
+	const struct job *job = machine_job_named(machine, row->job);
+	found->has_ended = job == NULL || !job_mounts_host_path(job->definition->job, row->path);
+	snprintf(found->home.node, sizeof found->home.node, "%s", row->node.data);
+	snprintf(found->home.path, sizeof found->home.path, "%s", row->path.data);
+}
+
+static void seek_predecessor(void *context, struct slice path)
+{
+	struct predecessor *found = context;
+	if (!job_skips_host_path(found->definition->job, path))
+		catalog_host_paths_named(found->node->catalog, path, note_predecessor, found);
+}
+
+/* Returns whether the task must start on the node in `ret_home`. Otherwise it prefers that node, if there is one. Unrelated
+ * services may share a path such as /var/log, so one that is still active does not bind the task. */
+static bool path_home_of(const struct node *node, const struct definition *definition, uint32_t task,
+                         struct path_home *ret_home)
+{
+	struct predecessor found = {.node = node, .definition = definition, .task = task};
+	if (machine_path_home(node->machine, definition, task, ret_home) != 0 || ret_home->node[0] != '\0')
+		return true;
+	if (job_stays_with_paths(definition->job) && definition->job->placement != JOB_PINNED)
+		job_each_host_path(definition->job, seek_predecessor, &found);
+	*ret_home = found.home;
+	return found.has_ended;
+}
+
+/* Returns whether a host path ties the task to a node, which may be away. Otherwise `ret_home` may be a preference. */
 static bool find_path_home(const struct node *node, const struct definition *definition, uint32_t task,
                            struct scheduler_home *ret_home)
 {
 	struct path_home path;
-	if (machine_path_home(node->machine, definition, task, &path) == 0 && path.node[0] == '\0')
-		return false;
-	const struct node_use *use = homes_live_node(node, path.node);
-	*ret_home = (struct scheduler_home){.node = use != NULL ? use->id : 0, .required = true};
-	return true;
+	bool is_tied = path_home_of(node, definition, task, &path);
+	const struct node_use *use = path.node[0] != '\0' ? homes_live_node(node, path.node) : NULL;
+	*ret_home = (struct scheduler_home){.node = use != NULL ? use->id : 0, .required = is_tied};
+	return is_tied;
 }
 
 struct scheduler_home homes_find(void *context, uint64_t id, uint32_t task)
@@ -80,7 +144,7 @@ struct scheduler_home homes_find(void *context, uint64_t id, uint32_t task)
 		return (struct scheduler_home){.required = true, .later = use != NULL ? use->id : 0};
 	if (use != NULL)
 		return (struct scheduler_home){.node = use->id, .required = true};
-	if (find_path_home(node, definition, task, &home))
+	if (find_path_home(node, definition, task, &home) || home.node != 0)
 		return home;
 	/* This is only a preference, so a failed read must not keep the task from running. */
 	return catalog_task_last_node(node->catalog, id, task, 0, &home.node) == 0 ? home : (struct scheduler_home){0};
@@ -203,7 +267,7 @@ static bool explain_new_volume(const struct node *node, const struct job *job, u
 static bool explain_path(const struct node *node, const struct job *job, uint32_t task, struct buffer *why)
 {
 	struct path_home home;
-	if (machine_path_home(node->machine, job_placed_definition(job), task, &home) != 0 || home.node[0] == '\0')
+	if (!path_home_of(node, job_placed_definition(job), task, &home) || home.node[0] == '\0')
 		return false;
 	const struct node_use *use = homes_live_node(node, home.node);
 	bool is_closed = use != NULL && (use->drain != DRAIN_NONE || !use->eligible);

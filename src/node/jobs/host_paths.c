@@ -84,10 +84,7 @@ static void take_stamp(void *context, struct slice path)
 	struct arena *arena = &state->reported.arena;
 	struct buffer key = BUFFER_EMPTY;
 	struct buffer stamp = BUFFER_EMPTY;
-	const struct job_settings *settings = allocation->definition->job;
-	bool is_optional = settings->type == JOB_BATCH &&
-	                   json_kind(json_get(settings->backup, keep(arena, path).data)) != JSON_OBJECT;
-	struct slice job = is_optional ? SLICE("") : allocation->definition->name;
+	struct slice job = job_host_path_user(allocation->definition, path);
 	uint32_t task = job_kind(allocation->job) == JOB_SERVICE ? allocation->task : 0;
 	buffer_append_slice(&key, path);
 	json_get_text(reporting->stamps, buffer_string(&key), &stamp);
@@ -145,21 +142,37 @@ static bool has_due_reports(const struct node *node)
 	return state_of(node->placing)->reports != NULL && versions_current(node) >= FEATURE_HOST_PATHS;
 }
 
+static void propose_stamp(struct node *node, const struct catalog_host_path *row)
+{
+	node_propose(node,
+	             &ENTRY_JOB_CONTROL(.action = JOB_ACTION_STAMP_PATH, .node_name = to_bytes(row->node),
+	                                .volume = to_bytes(row->path), .job_name = to_bytes(row->job),
+	                                .task = row->task, .text = to_bytes(row->stamp)),
+	             true);
+}
+
 static void propose_reports(struct node *node)
 {
 	if (!has_due_reports(node))
 		return;
 	for (const struct reported_path *one = state_of(node->placing)->reports; one != NULL; one = one->next) {
 		if (!node->failed && is_news(node, &one->row))
-			node_propose(node,
-			             &ENTRY_JOB_CONTROL(.action = JOB_ACTION_STAMP_PATH,
-			                                .node_name = to_bytes(one->row.node),
-			                                .volume = to_bytes(one->row.path),
-			                                .job_name = to_bytes(one->row.job), .task = one->row.task,
-			                                .text = to_bytes(one->row.stamp)),
-			             true);
+			propose_stamp(node, &one->row);
 	}
 	host_paths_clear(node->placing);
+}
+
+void node_record_host_paths(struct node *node, const struct copy_inventory *inventory)
+{
+	for (const struct data_set *data = inventory->first; data != NULL; data = data->next) {
+		if (data->unstamped_user == NULL || data->stamp[0] == '\0' || !node->leader || node->failed)
+			continue;
+		const char *name = data->copies[0].member->name;
+		if (homes_live_node(node, name) != NULL)
+			propose_stamp(node, &(struct catalog_host_path){slice_of(name), slice_of(data->name),
+			                                                slice_of(data->unstamped_user),
+			                                                slice_of(data->stamp), HOST_PATH_NO_TASK});
+	}
 }
 
 static void note_any_path(void *has_any, struct slice path)
@@ -226,14 +239,6 @@ bool host_paths_is_in_use(const struct node *node, const char *name, struct slic
 
 /* ---- Lists ---- */
 
-/* The newest version of a job decides, so that `skip` needs no running task. */
-static bool is_skipped(const struct node *node, const struct catalog_host_path *row)
-{
-	const struct definition *definition = registry_find(machine_registry(node->machine), row->job, 0);
-	return definition != NULL && definition->kind == DEFINITION_JOB && definition->job != NULL &&
-	       job_skips_host_path(definition->job, row->path);
-}
-
 struct listing {
 	struct json_writer *json;
 	struct name_map written;
@@ -260,7 +265,7 @@ void host_paths_write_of_job(const struct definition *definition, struct json_wr
 static void write_row(void *context, const struct catalog_host_path *row)
 {
 	struct listing *listing = context;
-	if (slice_is(row->node, listing->name) && !is_skipped(listing->node, row))
+	if (slice_is(row->node, listing->name) && !machine_skips_host_path(listing->node->machine, row->job, row->path))
 		write_path(listing, row->path);
 }
 
@@ -287,7 +292,7 @@ static void count_row(void *context, const struct catalog_host_path *row)
 {
 	const struct counting *counting = context;
 	struct data_set *data = counting->inventory->last;
-	if (is_skipped(counting->node, row))
+	if (machine_skips_host_path(counting->node->machine, row->job, row->path))
 		return;
 	if (data->kind != DATA_HOST_PATH || !slice_is(row->path, data->name) ||
 	    !slice_is(row->node, data->copies[0].member->name)) {
@@ -296,6 +301,8 @@ static void count_row(void *context, const struct catalog_host_path *row)
 	}
 	if (row->job.size != 0 || data->is_optional)
 		data->stamp = arena_string(&counting->inventory->arena, row->stamp);
+	if (row->stamp.size == 0)
+		data->unstamped_user = arena_string(&counting->inventory->arena, row->job);
 	data->is_optional &= row->job.size == 0;
 }
 

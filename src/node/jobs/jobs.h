@@ -78,6 +78,8 @@ int host_paths_write_of_node(const struct node *node, const struct node_use *use
 int host_paths_add_to_inventory(struct node *node,
                                 struct copy_inventory *inventory); /* and the repository of backups */
 bool host_paths_is_in_use(const struct node *node, const char *name, struct slice path); /* by a running task there */
+/* declared_paths.c: adds the paths that the nodes are to look for. Returns 0, or the catalog's error. */
+int declared_paths_add_to_inventory(struct node *node, struct copy_inventory *inventory);
 
 /* For ListHoldings. drains.c says whether a job can run only on the member. volume_stamps.c writes an object for each
  * directory of the member that the catalog does not name, and returns whether the member's list is current. */

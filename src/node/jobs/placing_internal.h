@@ -206,6 +206,8 @@ void updates_wake(struct placing *placing, uint64_t job); /* examines the job in
 /* homes.c */
 scheduler_home_finder homes_find; /* its context is the node */
 const struct node_use *homes_live_node(const struct node *node, const char *name); /* or NULL */
+/* Returns whether the settings allow a task on that node. Of a node that is no member, only the name is known. */
+bool homes_may_use(const struct node *node, const struct job_settings *settings, struct slice name);
 /* Whether the task cannot run, because the node of its volumes is drained, or has been away for `lost_after`. `one` is
  * its allocation, or NULL. */
 bool homes_is_absent(const struct node *node, const struct job *job, uint32_t task, const struct allocation *one,

@@ -36,6 +36,10 @@ must runs_on "$thumbs" a
 until_true "a drain does not start the task elsewhere" eval 'of a job status album 2>&1 | grep -q "is on b, which is drained"'
 has "the node still holds the path" "$(of a node holdings b)" "$work/photos"
 fails "and does not leave with it" "only copy of: host path $work/photos" of a member leave b
+must of a job stop album --wait
+job_file gallery "job gallery { $service writable = \"$work/photos\" }"
+album=$(run_job a gallery)
+until_true "nor does another name of the service" eval 'of a job status gallery 2>&1 | grep -q "is on b, which is drained"'
 must of a host-path forget "$work/photos" --node b
 until_true "without the path, the task starts anywhere" runs_on "$album" a
 

@@ -10,6 +10,7 @@
 #include "ask.h"
 #include "records/lost_file.h"
 #include "base/memory.h"
+#include "cluster/copies.h"
 #include "dev/local_node.h"
 #include "files.h"
 #include "jobs/recovered_volume.h"
@@ -284,8 +285,9 @@ static int adopt_path(struct backup *backup, const char *node, const char *self,
 	return code == 0 || code == ERR_NOT_FOUND ? 0 : backup_fail("%s", backup->error.text);
 }
 
-/* Restores a host path if it is to be on this machine, and otherwise lists it. */
-static int recover_path(struct recovery *recovery, const struct backup_snapshot *copy)
+/* Restores a host path if it is to be on this machine, and otherwise lists it. The cluster does not wait for a path that it
+ * had given up. */
+static int recover_path(struct recovery *recovery, const struct backup_snapshot *copy, bool was_given_up)
 {
 	struct backup *backup = recovery->backup;
 	const struct arguments *arguments = arguments_of(backup);
@@ -313,6 +315,11 @@ static int recover_path(struct recovery *recovery, const struct backup_snapshot 
 		}
 		remedy = backup_format(backup, "%s; repeat this when it is empty",
 		                       has_data ? "it already has data" : backup->error.text);
+	}
+	if (was_given_up) {
+		fprintf(stderr, "The former host path %s on %s was not restored; the backup %s has its last copy.\n",
+		        path, node, copy->id);
+		return EXIT_DONE;
 	}
 	NOTE_PAUSED(recovery, "host path %s on %s: %s, or accept it as it is with `clusterctl kv put '%s' %s`\n", path,
 	            node, remedy, key, cluster);
@@ -345,7 +352,8 @@ static int note_backup(struct recovery *recovery, const struct backup_outcome *o
 	int code = backup_query(recovery->backup, BACKUP_DUMP_NOTES, NULL, &dumps);
 	for (size_t i = 0; code == EXIT_DONE && i < snapshots->count; i++) {
 		if (backup_is_newest_of_path(snapshots, &snapshots->all[i]))
-			code = recover_path(recovery, &snapshots->all[i]);
+			code = recover_path(recovery, &snapshots->all[i],
+			                    backup_is_superseded(snapshots, &snapshots->all[i]));
 	}
 	fputs(dumps, stderr);
 	return code;
@@ -368,6 +376,18 @@ static int end_own_pause(struct recovery *recovery)
 	return code;
 }
 
+static int note_store(struct recovery *recovery)
+{
+	struct backup *backup = recovery->backup;
+	int code = backup_tell(backup, REQUEST(list_copies, ListCopies, NO_FIELDS), SLICE(""));
+	JSON_EACH (copy, code == EXIT_DONE ? copies_of_kind(backup->payload, "store") : SLICE("")) {
+		if (json_is(json_get(copy, "state"), "unloaded"))
+			NOTE_PAUSED(recovery, "the store: load that extension on %s, and then on the others\n",
+			            backup_member(backup, copy, "node"));
+	}
+	return code;
+}
+
 static int note_cluster(struct recovery *recovery)
 {
 	struct backup *backup = recovery->backup;
@@ -387,9 +407,8 @@ static int note_cluster(struct recovery *recovery)
 			NOTE_MISSING(recovery, "secret %s: give the nodes the old cluster secret, or put it again\n",
 			             backup_member(backup, secret, "name"));
 	}
-	if (access(backup_format(backup, "%s/" STORE_FILE, recovery->directory), F_OK) == 0)
-		NOTE_PAUSED(recovery,
-		            "the store: unless you have, load that extension on this node, and then on the others\n");
+	if (code == EXIT_DONE)
+		code = note_store(recovery);
 	if (code == EXIT_DONE)
 		code = backup_query(backup, CLUSTER_IS_PAUSED, NULL, &text);
 	if (code == EXIT_DONE && text[0] != '\0')

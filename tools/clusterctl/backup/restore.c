@@ -119,7 +119,7 @@ static bool name_host_paths(const struct backup_snapshots *snapshots)
 {
 	bool found = false;
 	for (const struct backup_snapshot *one = snapshots->all; one < snapshots->all + snapshots->count; one++) {
-		if (!backup_is_newest_of_path(snapshots, one))
+		if (!backup_is_newest_of_path(snapshots, one) || backup_is_superseded(snapshots, one))
 			continue;
 		fprintf(stderr, "The cluster starts paused, because no task waits for the host path %s.\n", one->path);
 		found = true;

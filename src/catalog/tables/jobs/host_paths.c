@@ -20,6 +20,14 @@ int catalog_host_paths_each(struct catalog *catalog, catalog_host_path_visitor *
 	return visit_rows(catalog, statement, result, visit, context);
 }
 
+int catalog_host_paths_named(struct catalog *catalog, struct slice path, catalog_host_path_visitor *visit,
+                             void *context)
+{
+	sqlite3_stmt *statement = NULL;
+	int result = STATEMENT_BIND(catalog, STATEMENT_HOST_PATHS_NAMED, &statement, sql_name(path));
+	return visit_rows(catalog, statement, result, visit, context);
+}
+
 int catalog_host_paths_of_task(struct catalog *catalog, struct slice job, uint32_t task,
                                catalog_host_path_visitor *visit, void *context)
 {
@@ -47,6 +55,9 @@ int catalog_host_path_put(struct catalog *catalog, const struct catalog_host_pat
 
 int catalog_host_path_set_stamp(struct catalog *catalog, struct slice node, struct slice path, struct slice stamp)
 {
+	int result = STATEMENT_RUN(catalog, STATEMENT_HOST_PATH_RECALL, sql_name(node), sql_name(path));
+	if (result != 0)
+		return result;
 	return STATEMENT_RUN(catalog, STATEMENT_HOST_PATH_STAMP, sql_name(node), sql_name(path), sql_name(stamp));
 }
 

@@ -1,10 +1,16 @@
 /* The table host_path has a row for each path of a node to which a task has written, with the stamp that the path had
  * (records/host_path_stamp.h). Only a service has a row for each task; other jobs have the task 0. Batch jobs that run once
- * share the empty job name, so their rows do not accumulate. All rows of one node and path have the same stamp. */
+ * share the empty job name, so their rows do not accumulate. All rows of one node and path have the same stamp.
+ *
+ * A path that was found on its node, and not reported by a task, has the name of the job or process that declares it, and the task
+ * HOST_PATH_NO_TASK. A forgotten path has one such row, without a name. Only catalog_host_path_users visits that row, and a new
+ * stamp deletes it. */
 #ifndef CLUSTERD_CATALOG_HOST_PATHS_H
 #define CLUSTERD_CATALOG_HOST_PATHS_H
 
 #include "catalog/catalog.h"
+
+#define HOST_PATH_NO_TASK UINT32_MAX
 
 struct catalog_host_path {
 	struct slice node, path, job;
@@ -17,6 +23,8 @@ typedef void catalog_host_path_visitor(void *context, const struct catalog_host_
 
 /* Visits all rows, ordered by node and path. */
 int catalog_host_paths_each(struct catalog *catalog, catalog_host_path_visitor *visit, void *context);
+int catalog_host_paths_named(struct catalog *catalog, struct slice path, catalog_host_path_visitor *visit,
+                             void *context);
 int catalog_host_paths_of_task(struct catalog *catalog, struct slice job, uint32_t task,
                                catalog_host_path_visitor *visit, void *context);
 int catalog_host_path_users(struct catalog *catalog, struct slice node, struct slice path,

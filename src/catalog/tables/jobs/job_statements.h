@@ -12,6 +12,7 @@
 #include "catalog/tables/jobs/upload_statements.h"
 #include "catalog/tables/jobs/verdicts.h"
 #include "catalog/tables/step_results.h"
+#include "records/host_path_stamp.h"
 
 /* clang-format off */
 #define NEWEST_SKIP "(SELECT max(seq) FROM schedule_skip WHERE job = ?1)"
@@ -36,12 +37,14 @@
 #define HOST_PATH_ROWS "SELECT " ROW_NAMES(HOST_PATH_COLUMNS) " FROM host_path"
 
 #define JOB_STATEMENTS(X) \
-	X(STATEMENT_HOST_PATHS, HOST_PATH_ROWS " ORDER BY node, path, job, task") \
+	X(STATEMENT_HOST_PATHS, HOST_PATH_ROWS " WHERE " HOST_PATH_COUNTS " ORDER BY node, path, job, task") \
+	X(STATEMENT_HOST_PATHS_NAMED, HOST_PATH_ROWS " WHERE path = ?1 AND " HOST_PATH_COUNTS " ORDER BY node, job, task") \
 	X(STATEMENT_HOST_PATHS_OF_TASK, HOST_PATH_ROWS " WHERE job = ?1 AND task = ?2 ORDER BY path, node") \
 	X(STATEMENT_HOST_PATH_USERS, HOST_PATH_ROWS " WHERE node = ?1 AND path = ?2 ORDER BY job, task") \
 	X(STATEMENT_HOST_PATH_PUT, "INSERT OR REPLACE INTO host_path" ROW_INSERT(HOST_PATH_COLUMNS)) \
 	X(STATEMENT_HOST_PATH_STAMP, "UPDATE host_path SET stamp = ?3 WHERE node = ?1 AND path = ?2 AND stamp <> ?3") \
 	X(STATEMENT_HOST_PATH_DELETE, "DELETE FROM host_path WHERE node = ?1 AND ?2 IN ('', path)") \
+	X(STATEMENT_HOST_PATH_RECALL, "DELETE FROM host_path WHERE node = ?1 AND path = ?2 AND NOT " HOST_PATH_COUNTS) \
 	X(STATEMENT_HOST_PATHS_RENAME, "UPDATE OR REPLACE host_path SET node = ?2 WHERE node = ?1") \
 	BUILD_STATEMENTS(X) \
 	CALL_USAGE_STATEMENTS(X) \

@@ -12,10 +12,9 @@ static bool is_device(struct slice path)
 	return path.size > 5 && memcmp(path.data, "/dev/", 5) == 0;
 }
 
-void job_each_host_path(const struct job_settings *settings, void (*visit)(void *context, struct slice path),
-                        void *context)
+void isolation_each_host_path(const struct isolation_settings *isolation,
+                              void (*visit)(void *context, struct slice path), void *context)
 {
-	const struct isolation_settings *isolation = &settings->isolation;
 	for (uint32_t i = 0; i < isolation->writable_count; i++) {
 		if (!is_device(isolation->writable[i]))
 			visit(context, isolation->writable[i]);
@@ -25,6 +24,12 @@ void job_each_host_path(const struct job_settings *settings, void (*visit)(void 
 		if (mount->from == MOUNT_FROM_HOST && !mount->read_only && !is_device(mount->source))
 			visit(context, mount->source);
 	}
+}
+
+void job_each_host_path(const struct job_settings *settings, void (*visit)(void *context, struct slice path),
+                        void *context)
+{
+	isolation_each_host_path(&settings->isolation, visit, context);
 }
 
 struct sought_path {
@@ -51,6 +56,21 @@ bool job_skips_host_path(const struct job_settings *settings, struct slice path)
 	bool skips = json_is(json_get(json_get(settings->backup, arena_string(&arena, path)), "method"), "skip");
 	arena_finish(&arena);
 	return skips;
+}
+
+struct slice job_host_path_user(const struct definition *definition, struct slice path)
+{
+	struct arena arena = {0};
+	bool has_method = json_kind(json_get(definition->job->backup, arena_string(&arena, path))) == JSON_OBJECT;
+	arena_finish(&arena);
+	return definition->job->type == JOB_BATCH && !has_method ? SLICE("") : definition->name;
+}
+
+bool machine_skips_host_path(const struct machine *machine, struct slice user, struct slice path)
+{
+	const struct definition *definition = registry_find(machine->registry, user, 0);
+	return definition != NULL && definition->kind == DEFINITION_JOB && definition->job != NULL &&
+	       job_skips_host_path(definition->job, path);
 }
 
 struct home_search {
@@ -92,10 +112,15 @@ int machine_path_stamp(const struct machine *machine, const char *node, struct s
 	return catalog_host_path_users(machine->catalog, slice_of(node), path, note_stamp, ret_stamp);
 }
 
-static void count_row(void *count, const struct catalog_host_path *row)
+struct row_counts {
+	size_t all, forgotten;
+};
+
+static void count_row(void *context, const struct catalog_host_path *row)
 {
-	(void)row;
-	++*(size_t *)count;
+	struct row_counts *counts = context;
+	counts->all++;
+	counts->forgotten += slice_is(row->stamp, HOST_PATH_FORGOTTEN);
 }
 
 /* Tasks that wait for a path, or for its node, get another chance. */
@@ -108,19 +133,29 @@ static void wake_users(struct machine *machine)
 	}
 }
 
+static int forget_path(struct machine *machine, struct slice node, struct slice path)
+{
+	const struct catalog_host_path row = {node, path, SLICE(""), SLICE(HOST_PATH_FORGOTTEN), HOST_PATH_NO_TASK};
+	int code = catalog_host_path_delete(machine->catalog, node, path);
+	return code != 0 ? code : catalog_host_path_put(machine->catalog, &row);
+}
+
 int host_path_control(struct machine *machine, const Log__JobControl *control, struct answer *ret_answer)
 {
 	const struct catalog_host_path row = {to_slice(control->node_name), to_slice(control->volume),
 	                                      to_slice(control->job_name), to_slice(control->text), control->task};
-	size_t count = 0;
-	if (control->action == JOB_ACTION_STAMP_PATH && row.path.size != 0)
+	struct row_counts counts = {0};
+	int code = catalog_host_path_users(machine->catalog, row.node, row.path, count_row, &counts);
+	if (code != 0)
+		return code;
+	if (control->action == JOB_ACTION_STAMP_PATH && row.path.size != 0) {
+		if (row.task == HOST_PATH_NO_TASK && counts.forgotten != 0)
+			return 0; /* The path was forgotten while its node looked at it. */
 		return slice_is(row.stamp, HOST_PATH_NOT_LOCAL)
 		               ? catalog_host_path_delete(machine->catalog, row.node, row.path)
 		               : catalog_host_path_put(machine->catalog, &row);
-	int code = catalog_host_path_users(machine->catalog, row.node, row.path, count_row, &count);
-	if (code != 0)
-		return code;
-	if (count == 0) {
+	}
+	if (counts.all == 0) {
 		*ret_answer = answer_error(ERR_NOT_FOUND,
 		                           "the node %.*s has no host path %.*s; see `clusterctl copies`",
 		                           SLICE_ARGS(row.node), SLICE_ARGS(row.path));
@@ -129,7 +164,7 @@ int host_path_control(struct machine *machine, const Log__JobControl *control, s
 	wake_users(machine);
 	return control->action == JOB_ACTION_ADOPT_PATH
 	               ? catalog_host_path_set_stamp(machine->catalog, row.node, row.path, SLICE(""))
-	               : catalog_host_path_delete(machine->catalog, row.node, row.path);
+	               : forget_path(machine, row.node, row.path);
 }
 
 /* A member can leave with host paths only by force, which gives them up. A new leader repeats its row, when the name may have
@@ -139,10 +174,11 @@ int host_paths_note_node(struct machine *machine, const struct catalog_node *row
 	const struct node_use *use = machine_node(machine, row->id);
 	if (machine->version < FEATURE_HOST_PATHS || use == NULL || use->left || !slice_is(row->state, "left"))
 		return 0;
-	size_t count = 0;
-	int code = catalog_host_paths_each(machine->catalog, count_row, &count);
-	if (code != 0 || count == 0)
+	struct row_counts counts = {0};
+	int code = catalog_host_paths_each(machine->catalog, count_row, &counts);
+	if (code != 0)
 		return code;
-	wake_users(machine);
+	if (counts.all != 0)
+		wake_users(machine);
 	return catalog_host_path_delete(machine->catalog, slice_of(use->name), SLICE(""));
 }

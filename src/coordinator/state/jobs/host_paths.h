@@ -7,11 +7,17 @@
 #include "coordinator/state/jobs/jobs.h"
 #include "records/host_path_stamp.h"
 
-/* Calls `visit` for each path of its node that a task may write to, except for devices. A path may come twice. */
+/* These call `visit` for each path of its node that a step or task may write to, except for devices. A path may come twice. */
+void isolation_each_host_path(const struct isolation_settings *isolation,
+                              void (*visit)(void *context, struct slice path), void *context);
 void job_each_host_path(const struct job_settings *settings, void (*visit)(void *context, struct slice path),
                         void *context);
 bool job_mounts_host_path(const struct job_settings *settings, struct slice path);
 bool job_skips_host_path(const struct job_settings *settings, struct slice path);
+/* Returns the name that the rows of this job's path have. */
+struct slice job_host_path_user(const struct definition *definition, struct slice path);
+/* The newest version of the job with that name decides, so that `skip` needs no running task. */
+bool machine_skips_host_path(const struct machine *machine, struct slice user, struct slice path);
 
 struct path_home {
 	char node[256]; /* It is empty if the task has no host path that ties it to a node. */

@@ -44,6 +44,8 @@ int node_take_inventory(struct node *node, struct copy_inventory *inventory)
 	if (code == 0)
 		code = host_paths_add_to_inventory(node, inventory);
 	if (code == 0)
+		code = declared_paths_add_to_inventory(node, inventory);
+	if (code == 0)
 		code = add_job_files(node, inventory);
 	return code != 0 ? code : add_secrets(node, inventory);
 }
