@@ -7,8 +7,6 @@
 #include "base/buffer.h"
 
 #define MASK_REPLACEMENT "***"
-/* This starts the error of an attempt whose result has a secret. From it, the state machine knows not to retry. */
-#define SECRET_IN_RESULT "its result contains the secret "
 #define MASK_LINE_MIN 8 /* bytes, without the white space around the line */
 
 struct mask;

@@ -6,9 +6,9 @@
 #include "base/mask.h"
 #include "wire/crypto/user_secret.h"
 
-#define SECRET_IN_RESULT_FORMAT \
-	SECRET_IN_RESULT        \
-	"%.*s, which must not be stored; leave it out, or give the secret a value that is no ordinary word"
+#define SECRET_IN_RESULT_FORMAT                                                                                    \
+	"its result contains the secret %.*s, which must not be stored; leave it out, or give the secret a value " \
+	"that is no ordinary word"
 
 struct secret_values;
 

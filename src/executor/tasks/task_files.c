@@ -147,13 +147,15 @@ static bool has_printed_secret(const struct task *task, struct buffer *ret_error
 	return has;
 }
 
-static enum task_outcome read_result(const struct task *task, const char *work, struct buffer *ret_value)
+static enum task_outcome read_result(struct task *task, const char *work, struct buffer *ret_value)
 {
 	const Clusterd__Wire__TaskOrder *order = task->order;
 	struct error error = {0};
 	if (order->call->result_path.len == 0 && order->output < TASK_OUTPUT_UNIT &&
-	    has_printed_secret(task, ret_value))
+	    has_printed_secret(task, ret_value)) {
+		task->report.final = true;
 		return TASK_OUTCOME_FAULT;
+	}
 	if (order->call->result_path.len == 0 || order->output > TASK_OUTPUT_UNIT)
 		return task_output_value(task->directory, (enum task_output)order->output, order->output_max,
 		                         task->dropped, ret_value);
@@ -163,6 +165,7 @@ static enum task_outcome read_result(const struct task *task, const char *work, 
 	                              : output_file_value((enum stdout_form)(order->output - TASK_OUTPUT_JSON), work,
 	                                                  path, order->output_max, task->secrets, ret_value, &error);
 	mem_free(path);
+	task->report.final = code == ERR_DENIED;
 	if (code != 0)
 		buffer_append_string(ret_value, error.text);
 	return code == 0 ? TASK_OUTCOME_VALUE : TASK_OUTCOME_FAULT;

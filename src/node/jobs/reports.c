@@ -163,9 +163,10 @@ static struct slice report_text(struct placing *placing, const Clusterd__Wire__T
 }
 
 /* What a call's job has printed is looked at as any other output of a call. */
-static void take_output(struct node *node, const struct allocation *allocation, uint32_t outcome, struct slice output,
-                        Log__AllocationChange *what)
+static void take_output(struct node *node, const struct allocation *allocation,
+                        const Clusterd__Wire__TaskReport *report, struct slice output, Log__AllocationChange *what)
 {
+	const uint32_t outcome = report->output;
 	const struct job *job = allocation->job;
 	const struct call *call;
 	struct error error = {0};
@@ -176,6 +177,7 @@ static void take_output(struct node *node, const struct allocation *allocation, 
 		what->value = to_bytes(plain(node->placing, output.data, output.size,
 		                             job_is_step(job) ? STEP_MESSAGE_MAX : ALLOCATION_TEXT_MAX));
 		what->cause = outcome == TASK_OUTCOME_TIMEOUT ? CAUSE_TIMEOUT : CAUSE_ERROR;
+		what->final = report->final && versions_current(node) >= FEATURE_SETTLED_ENDS;
 		return;
 	}
 	call = node_calls_look(node, job->call.of.instance, (uint32_t)job->call.of.ref);
@@ -253,7 +255,7 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 		struct place_site *site = job_is_step(allocation->job) ? calls_site(node, member) : NULL;
 		if (site != NULL && !allocation->stopping)
 			dispatch_site_note_result(site, allocation->definition->name, what.exit_code != 0);
-		take_output(node, allocation, report->output, output, &what);
+		take_output(node, allocation, report, output, &what);
 		change(placing, &what);
 		break;
 	case TASK_LOST:

@@ -1,5 +1,4 @@
 #include "coordinator/state/functions/code_internal.h"
-#include "base/mask.h"
 #include "coordinator/state/instances/control.h"
 #include "coordinator/state/instances/internal.h"
 #include "coordinator/state/instances/reuse.h"
@@ -169,6 +168,7 @@ void job_call_output(struct job *job, const Log__AllocationChange *change)
 	text_release(job->call.output);
 	job->call.good = change->output == OUTPUT_VALUE;
 	job->call.cause = change->cause;
+	job->call.fatal = change->final;
 	job->call.output = text_create(change->output != OUTPUT_NONE ? to_slice(change->value)
 	                                                             : SLICE("its output did not come"));
 }
@@ -203,8 +203,7 @@ void job_call_finished(struct machine *machine, const struct job *job)
 	struct job_news *news = news_add(machine, job, good ? NEWS_RETURNED : NEWS_FAILED);
 	if (job->state == JOB_COMPLETED || (job_is_step(job) && job->state == JOB_FAILED && job->call.output != NULL)) {
 		news->value = text_hold(job->call.output);
-		news->final = job->call.fatal || (!good && machine->version >= FEATURE_SETTLED_ENDS &&
-		                                  strncmp(job->call.output->data, SECRET_IN_RESULT, strlen(SECRET_IN_RESULT)) == 0);
+		news->final = job->call.fatal;
 		news->cause = job->call.cause;
 	} else if (job->state == JOB_FAILED) {
 		news->value = text_hold(job->error);

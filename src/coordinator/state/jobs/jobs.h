@@ -142,9 +142,9 @@ struct job {
 		struct text *output;   /* JSON, accepted; or why it is none */
 		bool good;
 		enum failure_cause cause;
+		bool fatal; /* Its exit code or its result allows no retry. */
 		/* These are for the job of a step with resources (step_jobs.h), in the command that ends it. */
 		uint64_t ended_attempt; /* that its last allocation ran; 0: the call's current one */
-		bool fatal;             /* its exit code allows no retry */
 		bool withdrawn;         /* its call has ended it before it was placed, and is not told */
 	} call;
 	struct text *args;  /* a JSON object; NULL: none */

@@ -97,8 +97,8 @@ void step_job_task_ended(const struct allocation *ended, const Log__AllocationCh
 	if (failure.output != OUTPUT_FAULT) /* Its node was never told to start it. */
 		failure = LOG_ALLOCATION_CHANGE(.output = OUTPUT_FAULT, .value = change->text);
 	job_call_output(job, &failure);
-	job->call.fatal = process_exit_is_fatal(&job->definition->job->step_of->settings, change->exit_code) &&
-	                  failure.cause == CAUSE_ERROR;
+	job->call.fatal |= process_exit_is_fatal(&job->definition->job->step_of->settings, change->exit_code) &&
+	                   failure.cause == CAUSE_ERROR;
 }
 
 int step_job_assign(struct machine *machine, struct call *call, uint64_t attempt, struct text *node)
