@@ -39,56 +39,76 @@ void store_handle_replicas(struct store *store, const struct clusterd_rpc_messag
 	bytes_finish(&reply);
 }
 
-static int wait_for_earlier_work(struct work *work)
-{
-	return work->error.code;
-}
-
-/* The replica may have been unloaded since it last answered, so it is asked first. */
+/* All running members are asked first, because the replica may have been unloaded since it last answered, and because
+ * their answers show whether they have its writes. */
 struct forgetting {
 	struct store *store;
-	struct clusterd_rpc_message message;
+	uint64_t call;
 	struct bytes who;
-	uint64_t node;
+	bool is_forced;
+	struct level answers;
+	size_t pending;
 };
 
-static void forget(struct store *store, const struct clusterd_rpc_message *message)
+/* The answers may have changed the roster, and then count for the new one. */
+static int check_writes_remain(const struct forgetting *forgetting, struct clusterd_error *error)
 {
-	struct clusterd_error error;
-	if (roster_forget(&store->roster, (struct span){message->data, message->size}, &error) != 0) {
-		clusterd_rpc_fail(store->extension, message->call, error.code, error.text);
-		return;
-	}
-	store_greet(store, true);
-	store_serve(store, message, wait_for_earlier_work);
+	struct store *store = forgetting->store;
+	struct level level = {.kind = LEVEL_QUORUM};
+	level_begin(&level, &store->roster, bytes_span(&store->settling.settled_for), 0);
+	level_take_answers(&level, &forgetting->answers);
+	int code = level_may_forget(&level, &store->roster, error);
+	level_finish(&level);
+	return code;
 }
 
-static void forget_after_asking(void *context, const struct clusterd_rpc_message *reply,
-                                const struct clusterd_error *error)
+static void forget(struct forgetting *forgetting)
 {
-	struct forgetting *forgetting = context;
-	if (reply != NULL || means_no_store(error->code))
-		roster_heard(&forgetting->store->roster, forgetting->node, reply != NULL);
-	forget(forgetting->store, &forgetting->message);
+	struct store *store = forgetting->store;
+	struct clusterd_error error;
+	struct member *member;
+	roster_refresh(&store->roster);
+	if (roster_find_absent(&store->roster, bytes_span(&forgetting->who), &member, &error) != 0 ||
+	    (!forgetting->is_forced && check_writes_remain(forgetting, &error) != 0)) {
+		clusterd_rpc_fail(store->extension, forgetting->call, error.code, error.text);
+	} else {
+		roster_forget(&store->roster, member);
+		store_greet(store, true);
+		store_serve(store, &(struct clusterd_rpc_message){.call = forgetting->call}, store_confirm_roster);
+	}
+	level_finish(&forgetting->answers);
 	bytes_finish(&forgetting->who);
 	free(forgetting);
 }
 
+static void member_answered(void *context, const struct clusterd_rpc_message *reply, const struct clusterd_error *error)
+{
+	struct candidate *candidate = context;
+	struct forgetting *forgetting = candidate->context;
+	if (reply != NULL || means_no_store(error->code))
+		roster_heard(&forgetting->store->roster, candidate->id, reply != NULL);
+	if (reply != NULL && settling_take_answer(forgetting->store, candidate->id, reply, &candidate->settled_for))
+		candidate->state = CANDIDATE_DONE;
+	if (--forgetting->pending == 0)
+		forget(forgetting);
+}
+
 void store_handle_forget(struct store *store, const struct clusterd_rpc_message *message)
 {
-	roster_refresh(&store->roster);
-	const struct member *member = roster_find_counted(&store->roster, (struct span){message->data, message->size});
-	if (member == NULL || !member->live) {
-		forget(store, message);
-		return;
-	}
 	struct forgetting *forgetting = allocate(sizeof *forgetting);
-	*forgetting = (struct forgetting){store, .node = member->id};
+	struct level *answers = &forgetting->answers;
+	*forgetting = (struct forgetting){store, message->call,
+	                                  .is_forced = strcmp(message->method, FORCED_FORGET_METHOD) == 0};
 	bytes_append(&forgetting->who, message->data, message->size);
-	forgetting->message = (struct clusterd_rpc_message){
-		.call = message->call, .data = forgetting->who.data, .size = message->size};
-	if (copy_state_ask_settled(store, member->id, forget_after_asking, forgetting) == 0)
-		forget_after_asking(forgetting, NULL, &(struct clusterd_error){.code = CLUSTERD_ERR_CLOSED});
+	roster_refresh(&store->roster);
+	level_begin(answers, &store->roster, bytes_span(&store->settling.settled_for), 0);
+	for (struct candidate *other = answers->candidates; other < answers->candidates + answers->count; other++) {
+		other->context = forgetting;
+		if (other->state == CANDIDATE_IDLE)
+			forgetting->pending += settling_ask(store, other->id, member_answered, other) != 0;
+	}
+	if (forgetting->pending == 0)
+		forget(forgetting);
 }
 
 void backup_close(struct backup *backup)

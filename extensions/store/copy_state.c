@@ -5,14 +5,9 @@
  * them started or returned, or since a round between them broke off, and if its rounds keep up. Otherwise it is behind.
  *
  * A replica that begins empty has the file store.db.incomplete beside it until it is filled. It is filled when it has pulled from
- * every running peer, of which one was filled, or when the catalog says that it is the first replica of the cluster.
- *
- * A replica that is settled (levels.h) has the file store.db.settled, which a restore removes together with store.db. */
-#include "levels.h"
+ * every running peer, of which one was filled, or when the catalog says that it is the first replica of the cluster. */
 #include "store.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,7 +15,6 @@
 #include <unistd.h>
 
 #define MARK_FILE "store.db.incomplete"
-#define SETTLED_FILE "store.db.settled"
 #define ASK_MIN_MS 50
 #define ASK_MAX_MS 1000
 #define ALL_MISSING 1000000
@@ -32,34 +26,9 @@
 /* The values of the metric copy_state. */
 enum { STATE_WHOLE, STATE_COPYING, STATE_NEW, STATE_BEHIND, STATE_DAMAGED };
 
-static int set_mark(struct work *work, const char *name, bool present)
+static int set_mark(struct work *work)
 {
-	int directory = open(work->store->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	int file = present ? openat(directory, name, O_WRONLY | O_CREAT | O_CLOEXEC, 0600) : -1;
-	bool done = present ? file >= 0 : unlinkat(directory, name, 0) == 0 || errno == ENOENT;
-	if (!done || fsync(directory) != 0)
-		clusterd_error_set(&work->error, CLUSTERD_ERR_IO, "cannot %s %s/%s: %s", present ? "create" : "remove",
-		                   work->store->directory, name, strerror(errno));
-	if (file >= 0)
-		close(file);
-	if (directory >= 0)
-		close(directory);
-	return work->error.code;
-}
-
-static int create_mark(struct work *work)
-{
-	return set_mark(work, SETTLED_FILE, false) != 0 ? work->error.code : set_mark(work, MARK_FILE, true);
-}
-
-static int remove_mark(struct work *work)
-{
-	return set_mark(work, MARK_FILE, false);
-}
-
-static int mark_settled(struct work *work)
-{
-	return set_mark(work, SETTLED_FILE, true);
+	return store_write_file(work, MARK_FILE);
 }
 
 static void mark_changed(struct work *work)
@@ -78,7 +47,7 @@ static size_t count_peers(const struct store *store, bool only_unpulled)
 	return peers;
 }
 
-size_t copy_state_unpulled(const struct store *store)
+static size_t count_unpulled(const struct store *store)
 {
 	return count_peers(store, true);
 }
@@ -104,14 +73,14 @@ static int state_of(const struct store *store)
 		return copy->fill == FILL_UNDECIDED ? STATE_NEW : STATE_COPYING;
 	int64_t age_ms = clusterd_extension_now_ms(store->extension) - copy->current_as_of_ms;
 	bool lags = count_peers(store, false) > 0 && age_ms > store->sync_interval_ms + LAG_MS;
-	return lags || copy_state_unpulled(store) > 0 || !knows_members(store) ? STATE_BEHIND : STATE_WHOLE;
+	return lags || count_unpulled(store) > 0 || !knows_members(store) ? STATE_BEHIND : STATE_WHOLE;
 }
 
 /* Estimates how much of the first copy is missing, in millionths. Each peer counts for an equal share. */
 static int64_t millionths_missing(const struct store *store)
 {
 	const struct member *peer = roster_find(&store->roster, store->peer);
-	int64_t left = (int64_t)copy_state_unpulled(store) * BUCKETS;
+	int64_t left = (int64_t)count_unpulled(store) * BUCKETS;
 	if (left == 0)
 		return store->copy.fill == FILL_DONE ? 0 : ALL_MISSING;
 	if (peer != NULL && peer->pulling && !peer->pulled && roster_is_peer(&store->roster, peer))
@@ -124,19 +93,14 @@ static void become_filled(struct store *store)
 	store->copy.fill = FILL_DONE;
 	store->copy.knows_replicas = true;
 	clusterd_timer_set(store->copy.timer, -1);
-	work_submit(work_create(store, NULL, 0, NULL), remove_mark, mark_changed);
+	work_submit(work_create(store, NULL, 0, NULL), set_mark, mark_changed);
 }
 
 void copy_state_report(struct store *store)
 {
-	if (store->copy.fill != FILL_DONE && store->copy.has_source && copy_state_unpulled(store) == 0)
+	if (store->copy.fill != FILL_DONE && store->copy.has_source && count_unpulled(store) == 0)
 		become_filled(store);
-	/* The roster has this node once it has been loaded and refreshed. */
-	if (!store->copy.is_settled && store->copy.fill == FILL_DONE &&
-	    roster_find(&store->roster, store->roster.self) != NULL && level_may_settle(&store->roster)) {
-		store->copy.is_settled = true;
-		work_submit(work_create(store, NULL, 0, NULL), mark_settled, mark_changed);
-	}
+	settling_review(store);
 	clusterd_extension_metric(store->extension, "copy_state", state_of(store));
 	clusterd_extension_metric(store->extension, "copy_missing", millionths_missing(store));
 }
@@ -182,26 +146,24 @@ void copy_state_begin(struct store *store)
 	struct member *members = roster_members(&store->roster, &count);
 	struct copy_state *copy = &store->copy;
 	copy->fill = FILL_UNDECIDED;
-	copy->has_source = copy->is_settled = false;
+	copy->has_source = false;
 	copy->pause_ms = ASK_MIN_MS;
 	for (size_t i = 0; i < count; i++)
-		members[i].pulling = members[i].pulled = members[i].sourced = members[i].sourced_settled = false;
+		members[i].pulling = members[i].pulled = false;
+	settling_reset(store);
 	clusterd_timer_set(copy->timer, ASK_MIN_MS);
-	work_submit(work_create(store, NULL, 0, NULL), create_mark, mark_changed);
+	work_submit(work_create(store, "\n", 1, NULL), set_mark, mark_changed);
 }
 
 void copy_state_start(struct store *store)
 {
 	char *mark = store_path(store, MARK_FILE);
-	char *settled = store_path(store, SETTLED_FILE);
 	store->copy = (struct copy_state){.timer = clusterd_timer_create(store->extension, read_record, store),
-	                                  .buckets_left = BUCKETS,
-	                                  .is_settled = access(settled, F_OK) == 0};
+	                                  .buckets_left = BUCKETS};
 	if (access(store->path, F_OK) != 0 || access(mark, F_OK) == 0)
 		copy_state_begin(store);
 	store->copy.knows_replicas = store->copy.fill == FILL_DONE;
 	copy_state_report(store);
-	free(settled);
 	free(mark);
 }
 
@@ -209,15 +171,7 @@ void copy_state_start(struct store *store)
 
 void copy_state_handle_question(struct store *store, const struct clusterd_rpc_message *message)
 {
-	bool asks_settled = span_is((struct span){message->data, message->size}, SETTLED_QUESTION);
-	bool yes = asks_settled ? store->copy.is_settled : store->copy.fill == FILL_DONE;
-	clusterd_rpc_reply(store->extension, message->call, yes ? "1" : "0", 1);
-}
-
-uint64_t copy_state_ask_settled(struct store *store, uint64_t node, clusterd_rpc_done *callback, void *context)
-{
-	return clusterd_rpc_call(store->extension, node, REPLICA_SERVICE, FILLED_METHOD, SETTLED_QUESTION,
-	                         strlen(SETTLED_QUESTION), (int)store->timeout_ms, callback, context);
+	clusterd_rpc_reply(store->extension, message->call, store->copy.fill == FILL_DONE ? "1" : "0", 1);
 }
 
 bool copy_state_is_yes(const struct clusterd_rpc_message *reply)
@@ -239,15 +193,6 @@ void copy_state_greeted(struct store *store, uint64_t node)
 		                  greeter_answered, store);
 }
 
-static void peer_told_settled(void *context, const struct clusterd_rpc_message *reply,
-                              const struct clusterd_error *error)
-{
-	struct copy_state *copy = &((struct store *)context)->copy;
-	(void)error;
-	copy->settled_question = 0;
-	copy->peer_is_settled = copy_state_is_yes(reply);
-}
-
 static void peer_answered(void *context, const struct clusterd_rpc_message *reply, const struct clusterd_error *error)
 {
 	struct copy_state *copy = &((struct store *)context)->copy;
@@ -261,8 +206,6 @@ void copy_state_round_begins(struct store *store)
 {
 	roster_find(&store->roster, store->peer)->pulling = true;
 	store->copy.round_began_ms = clusterd_extension_now_ms(store->extension);
-	if (!store->copy.is_settled)
-		store->copy.settled_question = copy_state_ask_settled(store, store->peer, peer_told_settled, store);
 	if (store->copy.fill != FILL_DONE)
 		store->copy.question = clusterd_rpc_call(store->extension, store->peer, REPLICA_SERVICE, FILLED_METHOD,
 		                                         "", 0, (int)store->timeout_ms, peer_answered, store);
@@ -284,8 +227,6 @@ void copy_state_round_ends(struct store *store, bool complete, const struct clus
 	struct member *peer = roster_find(&store->roster, store->peer);
 	if (complete && peer != NULL) {
 		peer->pulled = peer->pulling;
-		peer->sourced |= peer->pulling;
-		peer->sourced_settled |= peer->pulling && copy->peer_is_settled;
 		copy->has_source |= copy->peer_is_filled;
 		copy->current_as_of_ms = copy->round_began_ms;
 	} else if (peer != NULL && (error->code == CLUSTERD_ERR_TIMEOUT || store->round.phase > ROUND_COMPARING)) {
@@ -293,9 +234,8 @@ void copy_state_round_ends(struct store *store, bool complete, const struct clus
 		peer->pulled = false;
 	}
 	clusterd_rpc_cancel(store->extension, copy->question);
-	clusterd_rpc_cancel(store->extension, copy->settled_question);
-	copy->question = copy->settled_question = 0;
-	copy->peer_is_filled = copy->peer_is_settled = false;
+	copy->question = 0;
+	copy->peer_is_filled = false;
 	copy->buckets_left = BUCKETS;
 	copy_state_report(store);
 }

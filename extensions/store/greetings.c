@@ -3,12 +3,7 @@
  * greetings show to be necessary. A node that does not know greetings refuses them, which shows that it is a replica. */
 #include "store.h"
 
-#include <errno.h>
-#include <fcntl.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
-#include <unistd.h>
 
 #define TICK_MS 1000
 #define ROSTER_FILE "replicas"
@@ -23,21 +18,14 @@ struct greeting {
 
 static int write_file(struct work *work)
 {
-	char *path = store_path(work->store, ROSTER_FILE);
-	char *temporary = store_path(work->store, ROSTER_FILE ".new");
-	int directory = open(work->store->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	int file = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-	if (file >= 0)
-		errno = ENOSPC; /* A short write sets no errno. */
-	if (file < 0 || write(file, work->input.data, work->input.size) != (ssize_t)work->input.size ||
-	    fsync(file) != 0 || rename(temporary, path) != 0 || fsync(directory) != 0)
-		clusterd_error_set(&work->error, CLUSTERD_ERR_IO, "cannot write %s: %s", path, strerror(errno));
-	if (file >= 0)
-		close(file);
-	if (directory >= 0)
-		close(directory);
-	free(temporary);
-	free(path);
+	store_write_file(work, ROSTER_FILE);
+	work->store->roster_failure = work->error;
+	return work->error.code;
+}
+
+int store_confirm_roster(struct work *work)
+{
+	work->error = work->store->roster_failure;
 	return work->error.code;
 }
 
@@ -62,21 +50,14 @@ void store_save_roster(struct store *store)
 
 static void load_roster(struct store *store)
 {
-	char block[4096];
 	struct bytes contents = {0};
-	char *path = store_path(store, ROSTER_FILE);
-	FILE *file = fopen(path, "re");
-	bool missing = file == NULL && errno == ENOENT;
-	while (file != NULL && !feof(file) && !ferror(file) && contents.size <= CLUSTERD_RPC_MESSAGE_MAX)
-		bytes_append(&contents, block, fread(block, 1, sizeof block, file));
-	store->roster.damaged = !missing && !roster_merge(&store->roster, bytes_span(&contents));
+	store->roster.damaged = store_read_file(store, ROSTER_FILE, &contents) &&
+	                        !roster_merge(&store->roster, bytes_span(&contents));
 	if (store->roster.damaged)
 		clusterd_extension_log(store->extension, CLUSTERD_LOG_WARNING,
-		                       "%s is damaged; it will be copied from another replica", path);
-	if (file != NULL)
-		fclose(file);
+		                       "%s/" ROSTER_FILE " is damaged; it will be copied from another replica",
+		                       store->directory);
 	bytes_finish(&contents);
-	free(path);
 }
 
 /* Repairs */
@@ -128,16 +109,16 @@ void store_check_clock(struct store *store)
 
 /* Greetings */
 
-static void write_greeting(const struct store *store, struct bytes *out)
+void store_write_greeting(const struct store *store, struct bytes *out)
 {
 	write_number(out, (uint64_t)wall_clock_ms());
 	write_number(out, store->stats.id);
 	roster_write(&store->roster, out);
 }
 
-static bool take_greeting(struct store *store, uint64_t node, const struct clusterd_rpc_message *message)
+bool store_take_greeting(struct store *store, uint64_t node, struct span greeting)
 {
-	struct reader reader = {.rest = {message->data, message->size}};
+	struct reader reader = {.rest = greeting};
 	int64_t wall_ms = (int64_t)(read_number(&reader) & (UINT64_MAX >> 16));
 	uint64_t replica = read_number(&reader);
 	if (reader.bad || node == store->roster.self || !roster_merge(&store->roster, reader.rest))
@@ -149,7 +130,7 @@ static bool take_greeting(struct store *store, uint64_t node, const struct clust
 	copy_state_greeted(store, node);
 	struct member *member = roster_find(&store->roster, node);
 	if (member != NULL)
-		member->tells_clock = true;
+		member->tells_clock = member->greeted = true;
 	/* One of the two files is a copy of the other, made before it recorded its owner. */
 	if (replica != 0 && replica == store->stats.id && node < store->roster.self)
 		repair(store, renew_id);
@@ -160,14 +141,13 @@ static bool take_greeting(struct store *store, uint64_t node, const struct clust
 
 void store_handle_greeting(struct store *store, const struct clusterd_rpc_message *message)
 {
-	if (!take_greeting(store, message->node, message)) {
-		clusterd_rpc_fail(store->extension, message->call, CLUSTERD_ERR_INVALID,
-		                  "malformed message between replicas of the store");
+	if (!store_take_greeting(store, message->node, (struct span){message->data, message->size})) {
+		clusterd_rpc_fail(store->extension, message->call, CLUSTERD_ERR_INVALID, MALFORMED_TEXT);
 		return;
 	}
 	struct bytes reply = {0};
 	copy_state_report(store);
-	write_greeting(store, &reply);
+	store_write_greeting(store, &reply);
 	clusterd_rpc_reply(store->extension, message->call, reply.data, reply.size);
 	bytes_finish(&reply);
 }
@@ -178,7 +158,7 @@ static void greeted(void *context, const struct clusterd_rpc_message *reply, con
 	struct store *store = greeting->store;
 	bool answered = reply != NULL || error->code == CLUSTERD_ERR_VERSION || means_no_store(error->code);
 	if (reply != NULL)
-		take_greeting(store, greeting->node, reply);
+		store_take_greeting(store, greeting->node, (struct span){reply->data, reply->size});
 	else if (answered)
 		roster_heard(&store->roster, greeting->node, error->code == CLUSTERD_ERR_VERSION);
 	struct member *member = roster_find(&store->roster, greeting->node);
@@ -208,7 +188,7 @@ void store_greet(struct store *store, bool all_replicas)
 	size_t count;
 	struct bytes message = {0};
 	roster_refresh(&store->roster);
-	write_greeting(store, &message);
+	store_write_greeting(store, &message);
 	struct member *members = roster_members(&store->roster, &count);
 	size_t chosen = count != 0 ? store_random(store) % count : 0;
 	for (size_t i = 0; i < count; i++) {

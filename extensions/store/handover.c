@@ -165,9 +165,13 @@ static void opened(struct work *work)
 	int timeout_ms = handover->purpose == FOR_STOP ? STOP_ASK_MS : (int)store->timeout_ms;
 	handover->failure = work->error;
 	work_destroy(work);
-	for (struct recipient *peer = handover->peers; peer < handover->peers + handover->count; peer++)
+	for (struct recipient *peer = handover->peers; peer < handover->peers + handover->count; peer++) {
+		/* The peer must know the other replicas before it stops counting this one. */
+		if (handover->purpose == FOR_LEAVE)
+			settling_ask(store, peer->node, NULL, NULL);
 		peer->question = clusterd_rpc_call(store->extension, peer->node, REPLICA_SERVICE, FILLED_METHOD, "", 0,
 		                                   timeout_ms, peer_answered, peer);
+	}
 	advance(handover);
 }
 

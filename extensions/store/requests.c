@@ -6,7 +6,6 @@
  *
  * A node whose clock is ahead may hold an earlier write with a higher timestamp. It says so in its reply, and the write
  * is then made once more, above that timestamp. Whatever still supersedes it after that was concurrent with it. */
-#include "levels.h"
 #include "store.h"
 
 #include <ctype.h>
@@ -15,6 +14,7 @@
 
 #define BATCH_MAX 1000
 #define REQUEST_MAX (768u << 10) /* leaves room for the keyspace and version of each record in a push */
+#define ATTEMPTS_MAX 16          /* A request is repeated at most this often because the roster has changed. */
 #define LOOK_AGAIN_MS 20
 #define PATIENCE_DIVISOR 5 /* after this part of the timeout, all remaining nodes are asked */
 
@@ -32,6 +32,7 @@ struct request {
 
 	struct level level;
 	struct bytes message; /* for the other nodes */
+	struct bytes replies; /* This has a netstring for each reply to a read at a quorum. */
 	struct clusterd_timer *timer;
 	struct clusterd_timer *wait;
 	bool eager;
@@ -40,6 +41,7 @@ struct request {
 	uint64_t superseded_at;        /* the highest timestamp that beat the write */
 	bool repeated;
 	int64_t waits_until_ms; /* for the list of replicas */
+	unsigned attempts;
 };
 
 static int check_name(struct span name, const char *what, size_t limit, struct clusterd_error *error)
@@ -112,6 +114,20 @@ static int write_locally(struct work *work)
 	return replica_end(replica, &work->error);
 }
 
+/* A restored replica can have a value whose deletion the others have purged, so their replies do not override it. */
+static void check_not_deleted(const struct request *request, struct replica *replica, const struct record *record)
+{
+	for (struct reader replies = {.rest = bytes_span(&request->replies)}; reader_has_more(&replies);) {
+		if (sync_may_be_deleted(replica, read_string(&replies), record)) {
+			replica_fail(
+				replica, CLUSTERD_ERR_BUSY,
+				"this replica has a value that the others may have deleted long ago; try again when "
+				"it has synchronized, or use another node");
+			return;
+		}
+	}
+}
+
 static int read_locally(struct work *work)
 {
 	const struct request *request = work->context;
@@ -124,6 +140,7 @@ static int read_locally(struct work *work)
 		if (replica_find(replica, bytes_span(&name), true, &record) && !record.deleted) {
 			write_string(&work->output, key);
 			write_string(&work->output, record.value);
+			check_not_deleted(request, replica, &record);
 		}
 		if (work->output.size > CLUSTERD_RPC_MESSAGE_MAX)
 			replica_fail(replica, CLUSTERD_ERR_LIMIT,
@@ -139,6 +156,7 @@ static void respond(struct work *work)
 	store_respond(work, request->call, work->input.size);
 	level_finish(&request->level);
 	bytes_finish(&request->message);
+	bytes_finish(&request->replies);
 	clusterd_timer_destroy(request->timer);
 	clusterd_timer_destroy(request->wait);
 	free(request);
@@ -147,14 +165,24 @@ static void respond(struct work *work)
 
 static void ask_others(struct work *work);
 
+static bool needs_quorum(const struct request *request)
+{
+	return request->level.kind >= LEVEL_QUORUM;
+}
+
+static void cancel_calls(struct request *request)
+{
+	for (size_t i = 0; i < request->level.count; i++) {
+		clusterd_rpc_cancel(request->work->store->extension, request->level.candidates[i].call);
+		clusterd_rpc_cancel(request->work->store->extension, request->level.candidates[i].question);
+	}
+}
+
 static void conclude(struct request *request, const struct clusterd_error *missed)
 {
 	struct work *work = request->work;
 	bool reading = request->method == METHOD_GET;
-	for (size_t i = 0; i < request->level.count; i++) {
-		clusterd_rpc_cancel(work->store->extension, request->level.candidates[i].call);
-		clusterd_rpc_cancel(work->store->extension, request->level.candidates[i].question);
-	}
+	cancel_calls(request);
 	if (request->timer != NULL)
 		clusterd_timer_set(request->timer, -1);
 	if (missed != NULL) {
@@ -164,7 +192,11 @@ static void conclude(struct request *request, const struct clusterd_error *misse
 	} else if (reading) {
 		work_submit(work, read_locally, respond);
 	} else if (request->superseded_at == 0 || request->repeated) {
-		respond(work);
+		/* This replica is part of the quorum, so it must remember the roster as the others do. */
+		if (needs_quorum(request))
+			work_submit(work, store_confirm_roster, respond);
+		else
+			respond(work);
 	} else if (store_is_frozen(work->store)) {
 		clusterd_error_set(&work->error, CLUSTERD_ERR_BUSY, FROZEN_TEXT);
 		respond(work);
@@ -176,18 +208,37 @@ static void conclude(struct request *request, const struct clusterd_error *misse
 
 static void node_replied(void *context, const struct clusterd_rpc_message *reply, const struct clusterd_error *error);
 
-static bool needs_settled(const struct request *request)
+static void node_told_roster(void *context, const struct clusterd_rpc_message *reply,
+                             const struct clusterd_error *error);
+
+/* What a replica is settled for must hold before it is read. Its roster must be as new as the write that it has stored,
+ * because another replica that settles by pulling from it gets either the write or a place in that roster. */
+static void ask(struct request *request, struct candidate *candidate)
 {
-	return request->method == METHOD_GET && request->level.kind >= LEVEL_QUORUM && request->level.kind != LEVEL_ALL;
+	struct store *store = request->work->store;
+	bool reading = request->method == METHOD_GET;
+	candidate->context = request;
+	if (needs_quorum(request) && reading)
+		candidate->question = settling_ask(store, candidate->id, node_told_roster, candidate);
+	candidate->call = clusterd_rpc_call(store->extension, candidate->id, REPLICA_SERVICE, REPLICA_METHOD,
+	                                    request->message.data, request->message.size, (int)store->timeout_ms,
+	                                    node_replied, candidate);
+	if (needs_quorum(request) && !reading)
+		candidate->question = settling_ask(store, candidate->id, node_told_roster, candidate);
+	candidate->pending = 1 + needs_quorum(request);
+	candidate->state = candidate->call != 0 ? CANDIDATE_ASKED : CANDIDATE_FAILED;
+	if (candidate->call == 0)
+		clusterd_error_set(&request->failure, CLUSTERD_ERR_CLOSED, "the store is stopping");
 }
 
-static void node_told_settled(void *context, const struct clusterd_rpc_message *reply,
-                              const struct clusterd_error *error)
+static void list_candidates(struct request *request)
 {
-	struct candidate *candidate = context;
-	(void)error;
-	candidate->question = 0;
-	candidate->is_settled = copy_state_is_yes(reply);
+	struct store *store = request->work->store;
+	cancel_calls(request);
+	roster_refresh(&store->roster);
+	store_save_roster(store);
+	level_begin(&request->level, &store->roster, bytes_span(&store->settling.settled_for), store_random(store));
+	request->failure.code = 0;
 }
 
 /* Asks the nodes that the level still needs, or ends this part of the request. */
@@ -196,49 +247,73 @@ static void advance(struct request *request)
 	struct store *store = request->work->store;
 	struct clusterd_error missed;
 	bool waiting = false;
+	if (needs_quorum(request) && level_is_outdated(&request->level, &store->roster)) {
+		if (request->merging != 0)
+			return;
+		if (request->attempts++ < ATTEMPTS_MAX)
+			list_candidates(request);
+	}
 	level_choose(&request->level, request->eager);
 	for (size_t i = 0; i < request->level.count; i++) {
-		struct candidate *candidate = &request->level.candidates[i];
-		if (candidate->state == CANDIDATE_CHOSEN) {
-			if (needs_settled(request))
-				candidate->question = copy_state_ask_settled(store, candidate->id, node_told_settled,
-				                                             candidate);
-			candidate->call = clusterd_rpc_call(
-				store->extension, candidate->id, REPLICA_SERVICE, REPLICA_METHOD, request->message.data,
-				request->message.size, (int)store->timeout_ms, node_replied, candidate);
-			candidate->state = candidate->call != 0 ? CANDIDATE_ASKED : CANDIDATE_FAILED;
-			candidate->context = request;
-			if (candidate->call == 0)
-				clusterd_error_set(&request->failure, CLUSTERD_ERR_CLOSED, "the store is stopping");
-		}
-		waiting |= candidate->state == CANDIDATE_ASKED;
+		if (request->level.candidates[i].state == CANDIDATE_CHOSEN)
+			ask(request, &request->level.candidates[i]);
+		waiting |= request->level.candidates[i].state == CANDIDATE_ASKED;
 	}
 	if (request->merging != 0)
 		return;
 	if (level_check(&request->level, &store->roster, &missed) == 0)
 		conclude(request, NULL);
 	else if (!waiting)
-		conclude(request, request->failure.code != 0 ? &request->failure : &missed);
+		conclude(request, request->failure.code != 0 && level_lacks_answers(&request->level) ? &request->failure
+		                                                                                     : &missed);
 }
 
-static void node_finished(struct candidate *candidate, const struct clusterd_error *error)
+static void node_failed(struct candidate *candidate, const struct clusterd_error *error)
 {
 	struct request *request = candidate->context;
 	const struct roster *roster = &request->work->store->roster;
 	const struct member *member = roster_find(roster, candidate->id);
-	candidate->state = error == NULL ? CANDIDATE_DONE : CANDIDATE_FAILED;
-	if (error == NULL && needs_settled(request) && !candidate->is_settled)
-		candidate->state = CANDIDATE_UNSETTLED;
-	if (error != NULL && member != NULL && !roster_counts(roster, member) && member->without_store) {
+	candidate->state = CANDIDATE_FAILED;
+	if (member != NULL && !roster_counts(roster, member) && member->without_store) {
 		candidate->state = CANDIDATE_EXCLUDED;
-	} else if (error != NULL && request->failure.code == 0) {
+	} else if (request->failure.code == 0) {
 		/* To the client, these two would mean that the store or the node that it called is missing. */
 		bool absent = error->code == CLUSTERD_ERR_NOT_FOUND || error->code == CLUSTERD_ERR_CLOSED;
 		clusterd_error_set(&request->failure, absent ? CLUSTERD_ERR_BUSY : error->code,
 		                   "level %s was not reached: node %s: %s", request->level_name,
 		                   member != NULL ? member->name : "(unknown)", error->text);
 	}
-	advance(request);
+}
+
+/* One of the candidate's calls has ended. */
+static void node_finished(struct candidate *candidate, const struct clusterd_error *error)
+{
+	if (candidate->state == CANDIDATE_ASKED && error != NULL)
+		node_failed(candidate, error);
+	else if (candidate->state == CANDIDATE_ASKED && --candidate->pending == 0)
+		candidate->state = CANDIDATE_DONE;
+	advance(candidate->context);
+}
+
+static void note_presence(struct candidate *candidate, const struct clusterd_error *error)
+{
+	struct store *store = ((struct request *)candidate->context)->work->store;
+	if (error == NULL || means_no_store(error->code))
+		roster_heard(&store->roster, candidate->id, error == NULL);
+	store_save_roster(store);
+}
+
+static void node_told_roster(void *context, const struct clusterd_rpc_message *reply,
+                             const struct clusterd_error *error)
+{
+	static const struct clusterd_error malformed = {CLUSTERD_ERR_CORRUPT, MALFORMED_TEXT};
+	struct candidate *candidate = context;
+	struct request *request = candidate->context;
+	candidate->question = 0;
+	note_presence(candidate, error);
+	if (reply != NULL && !settling_take_answer(request->work->store, candidate->id, reply, &candidate->settled_for))
+		error = &malformed;
+	node_finished(candidate, error);
 }
 
 static int merge_fetched(struct work *work)
@@ -271,13 +346,13 @@ static void node_replied(void *context, const struct clusterd_rpc_message *reply
 	struct request *request = candidate->context;
 	struct store *store = request->work->store;
 	candidate->call = 0;
-	if (reply != NULL || means_no_store(error->code))
-		roster_heard(&store->roster, candidate->id, reply != NULL);
-	store_save_roster(store);
+	note_presence(candidate, error);
 	if (reply == NULL) {
 		node_finished(candidate, error);
 	} else if (request->method == METHOD_GET) {
 		request->merging++;
+		if (needs_quorum(request))
+			write_string(&request->replies, (struct span){reply->data, reply->size});
 		work_submit(work_create(store, reply->data, reply->size, candidate), merge_fetched, fetched_merged);
 	} else {
 		note_push_reply(request, reply);
@@ -304,11 +379,9 @@ static void ask_others(struct work *work)
 	bytes_finish(&request->message);
 	request->message = work->output;
 	work->output = (struct bytes){0};
-	request->failure.code = 0;
+	level_finish(&request->level);
 	if (request->level.kind != LEVEL_NONE) {
-		roster_refresh(&store->roster);
-		level_begin(&request->level, &store->roster, store_random(store));
-		request->level.self_unsettled = needs_settled(request) && !store->copy.is_settled;
+		list_candidates(request);
 		if (request->timer == NULL)
 			request->timer = clusterd_timer_create(store->extension, lose_patience, request);
 		clusterd_timer_set(request->timer, store->timeout_ms / PATIENCE_DIVISOR);
@@ -332,7 +405,7 @@ static void start(void *context)
 	struct request *request = context;
 	struct work *work = request->work;
 	struct store *store = work->store;
-	bool must_wait = request->level.kind >= LEVEL_QUORUM && !store->copy.knows_replicas;
+	bool must_wait = needs_quorum(request) && !store->copy.knows_replicas;
 	/* A new replica would otherwise take the few that it has met for all of them. */
 	if (must_wait && clusterd_extension_now_ms(store->extension) < request->waits_until_ms) {
 		if (request->wait == NULL)

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <time.h>
 
+#define EPOCH_SIZE (2 * sizeof(uint64_t))
 #define RETIRED_KEPT_MS (30 * INT64_C(86400000)) /* so that replicas that were away learn of it */
 
 int64_t wall_clock_ms(void)
@@ -90,6 +91,7 @@ static void set_replica(struct roster *roster, struct member *member, bool repli
 	if (member_is_replica(member) == replica)
 		return;
 	member->epoch++;
+	roster->changes++;
 	member->changed_ms = wall_clock_ms();
 	roster->unsaved = true;
 }
@@ -113,6 +115,7 @@ static void take_node(struct roster *roster, const struct clusterd_node *node)
 	member->generation = node->generation;
 	member->listed = true;
 	member->live = node->live;
+	member->greeted &= node->live;
 	if (node->id == roster->self)
 		set_replica(roster, member, true);
 }
@@ -148,12 +151,12 @@ void roster_refresh(struct roster *roster)
 		take_node(roster, &nodes[i]);
 	members = roster_members(roster, &count);
 	for (struct member *member = members; member < members + count; member++) {
-		if (roster_counts(roster, member) && is_replaced(member, nodes, node_count)) {
-			set_replica(roster, member, true);
-			set_replica(roster, member, false);
-		}
+		if (roster_counts(roster, member) && is_replaced(member, nodes, node_count))
+			roster_forget(roster, member);
 		if (member->listed || member->seated || is_worth_keeping(member, wall_ms))
 			memmove(&members[kept++], member, sizeof *member);
+		else
+			roster->changes += member->epoch != 0;
 	}
 	roster->members.size = kept * sizeof *members;
 	clusterd_free(nodes);
@@ -173,7 +176,9 @@ void roster_member_changed(struct roster *roster, const struct clusterd_member *
 	known->seated = !member->gone && strcmp(member->state, "unknown") == 0;
 	if (known->name[0] == '\0')
 		set_text(known->name, member->name);
-	if (strcmp(member->state, "left") == 0)
+	/* A replica that was out of touch has missed the handover, and perhaps the replicas that took it. It learns of both
+	 * from another roster. */
+	if (strcmp(member->state, "left") == 0 && known->greeted)
 		set_replica(roster, known, false);
 }
 
@@ -202,7 +207,7 @@ void roster_note_clock(struct roster *roster, uint64_t id, int64_t wall_ms)
 	member->clock_offset_ms = wall_ms - clusterd_extension_now_ms(roster->extension);
 }
 
-struct member *roster_find_counted(const struct roster *roster, struct span who)
+static struct member *find_counted(const struct roster *roster, struct span who)
 {
 	size_t count;
 	char id[24];
@@ -215,10 +220,10 @@ struct member *roster_find_counted(const struct roster *roster, struct span who)
 	return NULL;
 }
 
-int roster_forget(struct roster *roster, struct span who, struct clusterd_error *error)
+int roster_find_absent(const struct roster *roster, struct span who, struct member **ret_member,
+                       struct clusterd_error *error)
 {
-	roster_refresh(roster);
-	struct member *member = roster_find_counted(roster, who);
+	struct member *member = find_counted(roster, who);
 	if (member == NULL)
 		return clusterd_error_set(error, CLUSTERD_ERR_INVALID,
 		                          "the store has no replica %.*s; see `clusterctl store replicas`",
@@ -228,9 +233,50 @@ int roster_forget(struct roster *roster, struct span who, struct clusterd_error 
 		                          "cannot forget %s because it is alive; make it leave the cluster, or "
 		                          "unload its store and try again",
 		                          member->name);
+	*ret_member = member;
+	return 0;
+}
+
+void roster_forget(struct roster *roster, struct member *member)
+{
 	set_replica(roster, member, true);
 	set_replica(roster, member, false);
-	return 0;
+}
+
+void roster_epochs(const struct roster *roster, struct bytes *out)
+{
+	size_t count;
+	const struct member *members = roster_members(roster, &count);
+	out->size = 0;
+	for (const struct member *member = members; member < members + count; member++) {
+		if (member->epoch == 0)
+			continue;
+		write_number(out, member->id);
+		write_number(out, member->epoch);
+	}
+}
+
+static int compare_epoch_id(const void *key, const void *element)
+{
+	uint64_t id = *(const uint64_t *)key;
+	uint64_t other = read_number(&(struct reader){.rest = {element, EPOCH_SIZE}});
+	return (id > other) - (id < other);
+}
+
+uint64_t epochs_find(struct span epochs, uint64_t id)
+{
+	const char *entry = bsearch(&id, epochs.data, epochs.size / EPOCH_SIZE, EPOCH_SIZE, compare_epoch_id);
+	return entry != NULL ? read_number(&(struct reader){.rest = {entry + sizeof id, sizeof id}}) : 0;
+}
+
+size_t epochs_count_replicas(struct span epochs)
+{
+	size_t count = 0;
+	for (struct reader reader = {.rest = epochs}; reader_has_more(&reader);) {
+		read_number(&reader);
+		count += read_number(&reader) % 2;
+	}
+	return count;
 }
 
 /* The encoding is a series of entries, followed by a hash of them. */
@@ -277,6 +323,7 @@ bool roster_merge(struct roster *roster, struct span encoded)
 			continue;
 		member = find_or_add(roster, entry.id);
 		member->epoch = entry.epoch;
+		roster->changes++;
 		member->changed_ms = entry.changed_ms;
 		set_text(member->name, entry.name);
 		set_text(member->datacenter, entry.datacenter);

@@ -23,13 +23,11 @@ struct member {
 	bool live;
 	uint64_t generation;
 	bool without_store; /* according to its last answer */
-	bool greeted;       /* it has answered since it started */
+	bool greeted;       /* it has answered since it started or returned */
 	bool greeting;
-	bool pulling;         /* A round with this member has begun since the member started or returned. */
-	bool pulled;          /* Such a round has completed, and no later one has broken off. */
-	bool sourced;         /* This replica has pulled from the member since it last began to settle; see levels.h. */
-	bool sourced_settled; /* The member was settled before that round. */
-	bool is_slow;         /* The last round with this member ended because a page did not arrive in time. */
+	bool pulling; /* A round with this member has begun since the member started or returned. */
+	bool pulled;  /* Such a round has completed, and no later one has broken off. */
+	bool is_slow; /* The last round with this member ended because a page did not arrive in time. */
 	bool has_clock;
 	bool tells_clock;        /* in greetings; otherwise the timestamps of its messages stand for its wall clock */
 	int64_t clock_offset_ms; /* its wall clock minus this node's monotonic clock */
@@ -39,6 +37,7 @@ struct roster {
 	struct clusterd_extension *extension;
 	uint64_t self;
 	struct bytes members; /* an array of struct member, ordered by id */
+	uint64_t changes;     /* This grows whenever an epoch changes. */
 	bool unsaved;
 	bool damaged;  /* the file was unreadable, and no other replica has sent its roster yet */
 	bool informed; /* another replica has sent its roster */
@@ -65,10 +64,17 @@ void roster_member_changed(struct roster *roster, const struct clusterd_member *
 /* Notes whether a member runs the store. A replica that does not is still a replica, because it keeps its file. */
 void roster_heard(struct roster *roster, uint64_t id, bool has_store);
 void roster_note_clock(struct roster *roster, uint64_t id, int64_t wall_ms);
-/* Finds a member that the levels count, by its name or id. */
-struct member *roster_find_counted(const struct roster *roster, struct span who);
-/* Stops counting a replica, given by name or id. It counts again if it returns. */
-int roster_forget(struct roster *roster, struct span who, struct clusterd_error *error);
+/* Finds a member that the levels count, by its name or id. CLUSTERD_ERR_INVALID: there is none. CLUSTERD_ERR_CONFLICT: it
+ * runs the store. */
+int roster_find_absent(const struct roster *roster, struct span who, struct member **ret_member,
+                       struct clusterd_error *error);
+/* Stops counting a replica. It counts again if it returns. */
+void roster_forget(struct roster *roster, struct member *member);
+
+/* Replaces `out` with the id and epoch of each member that is or was a replica. The next two functions read that. */
+void roster_epochs(const struct roster *roster, struct bytes *out);
+uint64_t epochs_find(struct span epochs, uint64_t id); /* 0: the member is not listed */
+size_t epochs_count_replicas(struct span epochs);
 
 void roster_write(const struct roster *roster, struct bytes *out);
 /* Returns false, and changes nothing, if the bytes are not a roster. */

@@ -2,11 +2,14 @@
  * quorum. This file starts and stops it, moves disk work to the worker thread, and runs anti-entropy on a timer. */
 #include "store.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
+#include <unistd.h>
 
 #define SLOW_FACTOR 16 /* With the default timeout, a page of 1 MB then needs 100 kbit/s. */
 #define REQUESTS_MAX 1024
@@ -20,6 +23,47 @@ char *store_path(const struct store *store, const char *name)
 	if (asprintf(&path, "%s/%s", store->directory, name) < 0)
 		abort();
 	return path;
+}
+
+int store_write_file(struct work *work, const char *name)
+{
+	char temporary[NAME_MAX];
+	snprintf(temporary, sizeof temporary, "%s.new", name);
+	int directory = open(work->store->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	int file = -1;
+	bool done;
+	if (work->input.size == 0) {
+		done = unlinkat(directory, name, 0) == 0 || errno == ENOENT;
+	} else {
+		file = openat(directory, temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+		if (file >= 0)
+			errno = ENOSPC; /* A short write sets no errno. */
+		done = file >= 0 && write(file, work->input.data, work->input.size) == (ssize_t)work->input.size &&
+		       fsync(file) == 0 && renameat(directory, temporary, directory, name) == 0;
+	}
+	if (!done || fsync(directory) != 0)
+		clusterd_error_set(&work->error, CLUSTERD_ERR_IO, "cannot %s %s/%s: %s",
+		                   work->input.size != 0 ? "write" : "remove", work->store->directory, name,
+		                   strerror(errno));
+	if (file >= 0)
+		close(file);
+	if (directory >= 0)
+		close(directory);
+	return work->error.code;
+}
+
+bool store_read_file(const struct store *store, const char *name, struct bytes *contents)
+{
+	char block[4096];
+	char *path = store_path(store, name);
+	FILE *file = fopen(path, "re");
+	bool exists = file != NULL || errno != ENOENT;
+	while (file != NULL && !feof(file) && !ferror(file) && contents->size <= CLUSTERD_RPC_MESSAGE_MAX)
+		bytes_append(contents, block, fread(block, 1, sizeof block, file));
+	if (file != NULL)
+		fclose(file);
+	free(path);
+	return exists;
 }
 
 uint32_t store_random(const struct store *store)
@@ -150,10 +194,15 @@ static void handle_client(void *context, const struct clusterd_rpc_message *mess
 	static const struct {
 		const char *name;
 		void (*handle)(struct store *store, const struct clusterd_rpc_message *message);
-	} methods[] = {{"replicas", store_handle_replicas}, {"forget", store_handle_forget},
-	               {"backup", store_handle_backup},     {"sync", handle_sync},
-	               {"handover", store_handle_handover}, {"resume", store_handle_resume},
-	               {"stop", store_handle_stop},         {"share", store_handle_share}};
+	} methods[] = {{"replicas", store_handle_replicas},
+	               {"forget", store_handle_forget},
+	               {"backup", store_handle_backup},
+	               {"sync", handle_sync},
+	               {"handover", store_handle_handover},
+	               {"resume", store_handle_resume},
+	               {"stop", store_handle_stop},
+	               {"share", store_handle_share},
+	               {FORCED_FORGET_METHOD, store_handle_forget}};
 	for (size_t i = 0; i < sizeof methods / sizeof methods[0]; i++) {
 		if (strcmp(message->method, methods[i].name) == 0) {
 			methods[i].handle(context, message);
@@ -175,6 +224,8 @@ static void handle_peer(void *context, const struct clusterd_rpc_message *messag
 	struct store *store = context;
 	if (strcmp(message->method, GREETING_METHOD) == 0) {
 		store_handle_greeting(store, message);
+	} else if (strcmp(message->method, FILLED_METHOD) == 0 && message->size != 0) {
+		settling_handle_question(store, message);
 	} else if (strcmp(message->method, FILLED_METHOD) == 0) {
 		copy_state_handle_question(store, message);
 	} else if (strcmp(message->method, REPLICA_METHOD) != 0) {
@@ -202,6 +253,22 @@ static int round_timeout(struct store *store)
 	return peer != NULL && peer->is_slow ? store_slow_timeout(store) : (int)store->timeout_ms;
 }
 
+/* A peer is due if it has started or returned, or if this replica needs its records to settle. */
+static bool is_due(const struct store *store, const struct member *member)
+{
+	return roster_is_peer(&store->roster, member) && (!member->pulled || settling_wants(store, member));
+}
+
+static bool has_due_peer(const struct store *store)
+{
+	size_t count;
+	const struct member *members = roster_members(&store->roster, &count);
+	for (const struct member *member = members; member < members + count; member++)
+		if (is_due(store, member))
+			return true;
+	return false;
+}
+
 static void end_round(struct store *store, const struct clusterd_error *error)
 {
 	struct member *peer = roster_find(&store->roster, store->peer);
@@ -213,11 +280,12 @@ static void end_round(struct store *store, const struct clusterd_error *error)
 		store->rounds++;
 		store->rebuilding = false;
 	}
+	bool answered = settling_round_ends(store, complete);
 	copy_state_round_ends(store, complete, error);
 	round_finish(&store->round);
 	store->is_pausing = true;
-	store->round_failed = error->code != 0;
-	clusterd_timer_set(store->timer, complete && copy_state_unpulled(store) > 0 ? 0 : store->sync_interval_ms);
+	store->round_failed = error->code != 0 || !answered;
+	clusterd_timer_set(store->timer, complete && answered && has_due_peer(store) ? 0 : store->sync_interval_ms);
 }
 
 static int step_round(struct work *work)
@@ -255,19 +323,19 @@ static void round_stepped(struct work *work)
 	work_destroy(work);
 }
 
-/* A random peer spreads a write to all nodes in a logarithmic number of rounds. Peers that have started or returned go first,
+/* A random peer spreads a write to all nodes in a logarithmic number of rounds. Peers that are due go first,
  * but not after a failure, so that a broken one cannot stop the rounds with the others. */
 static bool choose_peer(struct store *store)
 {
 	size_t count;
 	size_t live = 0;
 	roster_refresh(&store->roster);
-	bool only_unpulled = !store->round_failed && copy_state_unpulled(store) > 0;
+	settling_review(store);
+	bool only_due = !store->round_failed && has_due_peer(store);
 	const struct member *members = roster_members(&store->roster, &count);
 	for (const struct member *member = members; member < members + count; member++)
 		if (member->live && member->id != store->roster.self && roster_counts(&store->roster, member) &&
-		    (!only_unpulled || (roster_is_peer(&store->roster, member) && !member->pulled)) &&
-		    store_random(store) % ++live == 0)
+		    (!only_due || is_due(store, member)) && store_random(store) % ++live == 0)
 			store->peer = member->id;
 	return live != 0;
 }
@@ -295,6 +363,7 @@ static void purged(struct work *work)
 		skip_round(work);
 		return;
 	}
+	settling_round_begins(work->store);
 	copy_state_round_begins(work->store);
 	work_submit(work, step_round, round_stepped);
 }
@@ -407,6 +476,7 @@ static void stop(void *state)
 	if (store->member_watch != NULL)
 		clusterd_member_watch_destroy(store->member_watch);
 	backup_close(&store->backup);
+	settling_finish(&store->settling);
 	bytes_finish(&store->roster.members);
 	free(store->path);
 	free(store);
@@ -447,6 +517,7 @@ static int start(struct clusterd_extension *extension, void **ret_state, struct 
 	}
 	store->replica = replica_create(&config);
 	store->timer = clusterd_timer_create(extension, start_round, store);
+	settling_start(store);
 	copy_state_start(store);
 	/* This opens the file and then starts the timer. */
 	work_submit(work_create(store, NULL, 0, NULL), purge, skip_round);

@@ -2,15 +2,16 @@
 #ifndef STORE_STORE_H
 #define STORE_STORE_H
 
-#include "roster.h"
+#include "levels.h"
 #include "sync.h"
 
 #define CLIENT_SERVICE "store"
 #define REPLICA_SERVICE "store.replica"
 #define REPLICA_METHOD "v1"
 #define GREETING_METHOD "greet"
-#define FILLED_METHOD "filled"
-#define SETTLED_QUESTION "settled" /* With this request, that method says whether the replica is settled. */
+#define FILLED_METHOD "filled" /* With a request, this is the question of settling.c. */
+#define MALFORMED_TEXT "malformed message between replicas of the store"
+#define FORCED_FORGET_METHOD "give_up"
 
 /* The backup that a client is reading. Only work items use it. */
 struct backup {
@@ -27,14 +28,21 @@ struct copy_state {
 	struct clusterd_request *query; /* This query reads the catalog's record of the replica. */
 	uint64_t question;              /* This call asks the round's peer whether it is filled. */
 	bool peer_is_filled;
-	bool knows_replicas;       /* This replica is filled, or has the roster of one that is. */
-	bool is_settled;           /* See levels.h. */
-	uint64_t settled_question; /* This call asks the same of the round's peer. */
-	bool peer_is_settled;
+	bool knows_replicas;    /* This replica is filled, or has the roster of one that is. */
 	bool has_source;        /* A round with a filled peer has completed. */
 	uint32_t buckets_left;  /* The current round has yet to go through this many buckets. */
 	int64_t round_began_ms; /* This time and the next are on the monotonic clock. */
 	int64_t current_as_of_ms;
+};
+
+/* This tracks the roster that the replica is settled for; see settling.c. */
+struct settling {
+	struct bytes settled_for;
+	struct level sources; /* The candidates that are done have been pulled from since the roster changed. */
+	uint64_t question;    /* This call asks the round's peer what it is settled for. */
+	bool has_answer;
+	bool was_refused;
+	struct bytes answer;
 };
 
 struct store {
@@ -65,6 +73,8 @@ struct store {
 	bool rebuilding; /* the file was set aside, and no round has completed since */
 	int64_t rebuilds;
 	struct copy_state copy;
+	struct settling settling;
+	struct clusterd_error roster_failure; /* This is the result of the last save. Only work items use it. */
 
 	unsigned handovers; /* Those that are in progress and close the store. */
 	int64_t frozen_until_ms;
@@ -97,6 +107,10 @@ void store_respond(const struct work *work, uint64_t call, size_t size);
 void store_serve(struct store *store, const struct clusterd_rpc_message *message, int (*run)(struct work *work));
 
 char *store_path(const struct store *store, const char *name); /* of a file in the store's directory, for free */
+/* Replaces a file in the store's directory with the work's input, or removes it if that is empty. This blocks. */
+int store_write_file(struct work *work, const char *name);
+/* Appends the contents of a file in the store's directory. Returns false if there is no such file. */
+bool store_read_file(const struct store *store, const char *name, struct bytes *contents);
 uint32_t store_random(const struct store *store);
 /* Returns the time that a full page may take on a slow link, in milliseconds. */
 int store_slow_timeout(const struct store *store);
@@ -112,6 +126,11 @@ void store_handle_keys(struct store *store, const struct clusterd_rpc_message *m
 void store_start_greetings(struct store *store);
 void store_greet(struct store *store, bool all_replicas);
 void store_handle_greeting(struct store *store, const struct clusterd_rpc_message *message);
+void store_write_greeting(const struct store *store, struct bytes *out);
+/* Merges the roster of another replica's greeting, and queues its saving. Returns false if it is malformed. */
+bool store_take_greeting(struct store *store, uint64_t node, struct span greeting);
+/* This step of a work item fails if the roster could not be saved. */
+int store_confirm_roster(struct work *work);
 /* These two queue work if it is needed, which then precedes all work that is queued later. */
 void store_save_roster(struct store *store);
 void store_check_clock(struct store *store);
@@ -120,17 +139,32 @@ void store_check_clock(struct store *store);
 void copy_state_start(struct store *store); /* Call it before any other work is queued. */
 void copy_state_begin(struct store *store); /* Call it before the work that empties the replica is queued. */
 void copy_state_report(struct store *store);
-/* Returns the number of peers that this replica has yet to pull from. */
-size_t copy_state_unpulled(const struct store *store);
 void copy_state_handle_question(struct store *store, const struct clusterd_rpc_message *message);
-/* Asks a replica whether it is settled. A yes also holds for the calls that are made after this one. */
-uint64_t copy_state_ask_settled(struct store *store, uint64_t node, clusterd_rpc_done *callback, void *context);
 bool copy_state_is_yes(const struct clusterd_rpc_message *reply);
 /* Call it when that node has sent its roster. */
 void copy_state_greeted(struct store *store, uint64_t node);
 void copy_state_round_begins(struct store *store);
 void copy_state_round_advances(struct store *store); /* Call it only while no work item uses the round. */
 void copy_state_round_ends(struct store *store, bool complete, const struct clusterd_error *error);
+
+/* settling.c */
+void settling_start(struct store *store);
+void settling_reset(struct store *store); /* Call it before the work that empties the replica is queued. */
+void settling_finish(struct settling *settling);
+/* Settles the replica if it has pulled from enough others, and sets the metric `settled`. */
+void settling_review(struct store *store);
+/* Whether the replica has yet to pull from this member in order to settle for its roster. */
+bool settling_wants(const struct store *store, const struct member *member);
+void settling_round_begins(struct store *store);
+/* Returns false if the peer has failed to answer the question, so that another round at once would not help. */
+bool settling_round_ends(struct store *store, bool complete);
+/* Sends this roster to a replica, and asks for its own and for what it is settled for. The replica saves the roster before
+ * it serves a later call, and answers after it has served the earlier ones. */
+uint64_t settling_ask(struct store *store, uint64_t node, clusterd_rpc_done *callback, void *context);
+void settling_handle_question(struct store *store, const struct clusterd_rpc_message *message);
+/* Merges the roster of the answer to that question. Returns false if the answer is malformed. */
+bool settling_take_answer(struct store *store, uint64_t node, const struct clusterd_rpc_message *reply,
+                          struct bytes *ret_settled_for);
 
 /* handover.c */
 #define FROZEN_TEXT "the store is closed because its node is stopping or leaving the cluster; use another node"

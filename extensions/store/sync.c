@@ -211,6 +211,19 @@ int sync_merge_fetched(struct replica *replica, struct span reply, struct cluste
 	return end_message(replica, &reader, error);
 }
 
+bool sync_may_be_deleted(const struct replica *replica, struct span reply, const struct record *record)
+{
+	struct reader reader = {.rest = reply};
+	uint64_t purged = read_number(&reader);
+	if (purged <= replica_summary(replica)->purged || purged < record->timestamp)
+		return false;
+	read_number(&reader);
+	for (struct record theirs; read_record(&reader, &theirs);)
+		if (span_compare(theirs.name, record->name) == 0)
+			return false;
+	return true;
+}
+
 /* Anti-entropy */
 
 static void compare_digests(const struct replica *replica, struct reader *reply, char *differing)

@@ -45,5 +45,7 @@ void sync_add_push(struct bytes *request, const struct record *record);
 void sync_add_fetch(struct bytes *request, struct span name);
 /* Merges the reply to such a request. CLUSTERD_ERR_LIMIT: the records did not fit into one message. */
 int sync_merge_fetched(struct replica *replica, struct span reply, struct clusterd_error *error);
+/* Whether the sender of that reply may have purged a deletion of this record, which only a round would reveal. */
+bool sync_may_be_deleted(const struct replica *replica, struct span reply, const struct record *record);
 
 #endif

@@ -1,6 +1,7 @@
-/* Runs the store's rules for levels (levels.c and roster.c) while replicas stop, are rebuilt and are added. The data of a
- * replica is a set of writes, because simulation.c shows that a round copies all records. A read at `quorum` that
- * succeeds must see every write that was acknowledged at `quorum` and that any replica still has.
+/* Runs the store's rules for levels (levels.c and roster.c) while replicas stop, are partitioned, rebuilt and added, leave,
+ * and are forgotten. Each replica has its own roster. Its data is a set of writes, because simulation.c shows that a round
+ * copies all records. A read at `quorum` that succeeds must see every write that was acknowledged at `quorum` or above,
+ * unless rebuilds have destroyed its last copy. After the faults, a majority must be able to read again.
  *
  *   store-quorums FIRST_SEED LAST_SEED */
 #include "levels.h"
@@ -11,19 +12,31 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define NODES 7
-#define STEPS 400
+#define NODES 8
+#define STEPS 500
 
 static struct node {
 	struct roster roster;
+	struct bytes settled_for;
+	struct level sources;
 	uint64_t writes; /* This has a bit for each write. */
+	uint64_t side;   /* of a partition */
 	bool is_down;
-	bool is_settled;
+	bool is_alone; /* It is empty, and serves no request before it has met another replica. */
+	bool has_left;
+	bool was_forgotten;
 } nodes[NODES];
+static const char *const names[NODES] = {"a", "b", "c", "d", "e", "f", "g", "h"};
 static size_t node_count;
 static struct random numbers;
-static uint64_t acknowledged;
-static long reads, refusals, rebuilds;
+static uint64_t acknowledged, pull_rarity;
+static uint64_t seen; /* The replicas that have answered the last request have these writes. */
+static long reads, refusals, rebuilds, forgotten, kept;
+
+static bool reaches(const struct node *node, const struct node *peer)
+{
+	return peer == node || (!peer->is_down && !peer->has_left && peer->side == node->side);
+}
 
 /* These are the functions that a node provides to the store. */
 int clusterd_error_set(struct clusterd_error *error, int code, const char *format, ...)
@@ -32,15 +45,18 @@ int clusterd_error_set(struct clusterd_error *error, int code, const char *forma
 	return error->code = code;
 }
 
+/* Gossip lists the members that the node can reach, and as failed those that it has known. */
 struct clusterd_node *clusterd_extension_nodes(const struct clusterd_extension *extension, size_t *ret_count)
 {
-	static const char *const names[NODES] = {"a", "b", "c", "d", "e", "f", "g"};
+	const struct node *node = (const void *)extension;
 	struct clusterd_node *all = allocate(NODES * sizeof *all);
-	(void)extension;
-	for (size_t i = 0; i < node_count; i++)
-		all[i] = (struct clusterd_node){
-			.id = i + 1, .name = names[i], .datacenter = "", .live = !nodes[i].is_down};
-	*ret_count = node_count;
+	*ret_count = 0;
+	for (size_t i = 0; i < node_count; i++) {
+		bool live = reaches(node, &nodes[i]);
+		if (live || roster_find(&node->roster, i + 1) != NULL)
+			all[(*ret_count)++] = (struct clusterd_node){
+				.id = i + 1, .name = names[i], .datacenter = "", .live = live};
+	}
 	return all;
 }
 
@@ -66,45 +82,71 @@ static uint64_t draw(uint64_t bound)
 	return random_below(&numbers, bound);
 }
 
-static void learn_replicas(struct node *node)
+static void take_roster(struct node *node, const struct node *from)
+{
+	struct bytes encoded = {0};
+	roster_write(&from->roster, &encoded);
+	roster_merge(&node->roster, bytes_span(&encoded));
+	node->roster.informed = true;
+	node->is_alone = false;
+	roster_heard(&node->roster, from->roster.self, true);
+	roster_find(&node->roster, from->roster.self)->greeted = true;
+	bytes_finish(&encoded);
+}
+
+static void greet(struct node *node, struct node *peer)
+{
+	roster_refresh(&peer->roster);
+	take_roster(peer, node);
+	take_roster(node, peer);
+}
+
+static void hear(struct node *node, struct candidate *candidate)
+{
+	greet(node, &nodes[candidate->id - 1]);
+	bytes_assign(&candidate->settled_for, bytes_span(&nodes[candidate->id - 1].settled_for));
+	candidate->state = CANDIDATE_DONE;
+}
+
+static void begin(struct node *node, struct level *level)
 {
 	roster_refresh(&node->roster);
-	for (size_t i = 0; i < node_count; i++)
-		roster_heard(&node->roster, i + 1, true);
+	level_begin(level, &node->roster, bytes_span(&node->settled_for), draw(NODES));
 }
 
-static void begin_empty(size_t index)
+/* This is a round, as in settling.c. */
+static void pull(struct node *node, struct node *peer)
 {
-	bytes_finish(&nodes[index].roster.members);
-	nodes[index] = (struct node){.roster.self = index + 1};
-}
-
-static void pull(struct node *node, size_t from)
-{
-	struct member *member = roster_find(&node->roster, from + 1);
-	node->writes |= nodes[from].writes;
-	member->sourced = true;
-	member->sourced_settled |= nodes[from].is_settled;
+	struct level sources = {.kind = LEVEL_QUORUM};
+	begin(node, &sources);
+	if (!level_is_outdated(&node->sources, &node->roster))
+		level_take_answers(&sources, &node->sources);
+	level_finish(&node->sources);
+	node->sources = sources;
+	if (peer != node)
+		hear(node, level_find(&sources, peer->roster.self));
+	node->writes |= peer->writes;
+	if (level_may_settle(&sources, &node->roster))
+		roster_epochs(&node->roster, &node->settled_for);
 }
 
 /* Asks the replicas that the level chooses. `write` is 0 for a read. Returns whether the level was reached. */
-static bool request(struct node *node, uint64_t write)
+static bool request(struct node *node, struct level level, uint64_t write)
 {
-	struct level level = {.kind = LEVEL_QUORUM};
 	struct clusterd_error error;
-	node->writes |= write;
-	level_begin(&level, &node->roster, draw(NODES));
-	level.self_unsettled = write == 0 && !node->is_settled;
+	seen = node->writes |= write;
+	begin(node, &level);
 	for (bool has_asked = true; has_asked;) {
 		has_asked = false;
+		if (level_is_outdated(&level, &node->roster))
+			begin(node, &level);
 		level_choose(&level, false);
 		for (struct candidate *other = level.candidates; other < level.candidates + level.count; other++) {
-			struct node *peer = &nodes[other->id - 1];
 			if (other->state != CANDIDATE_CHOSEN)
 				continue;
-			peer->writes |= write;
-			node->writes |= write == 0 ? peer->writes : 0;
-			other->state = write != 0 || peer->is_settled ? CANDIDATE_DONE : CANDIDATE_UNSETTLED;
+			nodes[other->id - 1].writes |= write;
+			seen |= nodes[other->id - 1].writes;
+			hear(node, other);
 			has_asked = true;
 		}
 	}
@@ -113,52 +155,163 @@ static bool request(struct node *node, uint64_t write)
 	return reached;
 }
 
-static bool read_is_stale(struct node *node)
+/* A write whose last copy is on a forgotten replica is lost too. */
+static void rebuild(struct node *node)
 {
-	uint64_t kept = 0;
+	uint64_t remaining = 0;
+	node->writes = node->settled_for.size = 0;
+	node->roster.changes++;
+	node->is_alone = true;
 	for (size_t i = 0; i < node_count; i++)
-		kept |= nodes[i].writes;
-	acknowledged &= kept;
-	bool reached = request(node, 0);
-	reads += reached;
-	refusals += !reached;
-	return reached && (acknowledged & ~node->writes) != 0;
+		remaining |= nodes[i].was_forgotten || nodes[i].has_left ? 0 : nodes[i].writes;
+	acknowledged &= remaining;
+	rebuilds++;
+}
+
+static void add(struct node *sponsor)
+{
+	struct node *node = &nodes[node_count++];
+	node->side = sponsor->side;
+	roster_refresh(&node->roster);
+	greet(node, sponsor);
+}
+
+/* The operator does not forget replicas on both sides of a partition. */
+static void forget(struct node *node, size_t index)
+{
+	struct level answers = {.kind = LEVEL_QUORUM}, level = {.kind = LEVEL_QUORUM};
+	struct clusterd_error error;
+	struct member *member;
+	for (size_t i = 0; i < node_count; i++)
+		if (reaches(node, &nodes[i]) && nodes[i].was_forgotten)
+			return;
+	begin(node, &answers);
+	for (size_t i = 0; i < answers.count; i++)
+		if (answers.candidates[i].state == CANDIDATE_IDLE)
+			hear(node, &answers.candidates[i]);
+	begin(node, &level);
+	level_take_answers(&level, &answers);
+	if (roster_find_absent(&node->roster, (struct span){names[index], 1}, &member, &error) == 0) {
+		bool may = level_may_forget(&level, &node->roster, &error) == 0;
+		if (may)
+			roster_forget(&node->roster, member);
+		nodes[index].was_forgotten |= may;
+		forgotten += may;
+		kept += !may;
+	}
+	level_finish(&answers);
+	level_finish(&level);
+}
+
+/* Every replica hears of it at once, also those that have missed the handover. */
+static void leave(struct node *node)
+{
+	for (struct node *peer = nodes; peer < nodes + node_count; peer++) {
+		if (peer != node && reaches(node, peer) && !peer->was_forgotten)
+			node->has_left = true;
+	}
+	for (struct node *peer = nodes; node->has_left && peer < nodes + node_count; peer++) {
+		node->has_left = false;
+		roster_refresh(&peer->roster);
+		if (peer != node && reaches(node, peer)) {
+			take_roster(peer, node);
+			peer->writes |= node->writes;
+		} else if (roster_find(&peer->roster, node->roster.self) != NULL) {
+			roster_find(&peer->roster, node->roster.self)->greeted &= !peer->is_down;
+		}
+		node->has_left = true;
+		roster_member_changed(
+			&peer->roster,
+			&(struct clusterd_member){
+				.id = node->roster.self, .name = names[node - nodes], .state = "left", .gone = true},
+			NULL);
+	}
+}
+
+/* Returns what is wrong, or NULL. */
+static const char *take_step(uint64_t *next_write)
+{
+	size_t other = draw(node_count);
+	struct node *node = &nodes[draw(node_count)];
+	uint64_t choice = draw(200);
+	if (node->has_left)
+		return NULL;
+	if (choice < 20) {
+		node->is_down = draw(4) == 0;
+	} else if (choice < 35) {
+		node->side = draw(3) == 0;
+	} else if (choice < 37) {
+		rebuild(node);
+	} else if (node->is_down) {
+		return NULL;
+	} else if (node->is_alone) {
+		if (node != &nodes[other] && reaches(node, &nodes[other]))
+			greet(node, &nodes[other]);
+	} else if (choice < 40 && node_count < NODES) {
+		add(node);
+	} else if (choice == 40 && draw(2) == 0) {
+		leave(node);
+	} else if (choice < 48) {
+		for (size_t i = other, end = draw(2) == 0 ? other + 1 : node_count; i < end; i++)
+			forget(node, i);
+	} else if (choice < 75) {
+		struct level level = {.kind = draw(4) != 0 ? LEVEL_QUORUM : draw(2) == 0 ? LEVEL_EACH : LEVEL_ALL};
+		acknowledged |= *next_write != 0 && request(node, level, *next_write) ? *next_write : 0;
+		*next_write <<= 1;
+	} else if (choice < 110) {
+		bool reached = request(node, (struct level){.kind = LEVEL_QUORUM}, 0);
+		reads += reached;
+		refusals += !reached;
+		if (reached && (acknowledged & ~seen) != 0)
+			return "a read at quorum has missed a write";
+	} else if (reaches(node, &nodes[other]) && draw(pull_rarity) == 0) {
+		pull(node, &nodes[other]);
+	}
+	return NULL;
+}
+
+/* When all replicas have met again and pulled, a read succeeds although a minority is down. */
+static const char *check_recovery(void)
+{
+	struct node *running[NODES];
+	size_t count = 0;
+	for (struct node *node = nodes; node < nodes + node_count; node++) {
+		node->side = node->is_down = false;
+		if (!node->has_left)
+			running[count++] = node;
+	}
+	for (size_t i = 0; i < 3 * count * count; i++)
+		pull(running[i / count % count], running[i % count]);
+	for (size_t i = count / 2 + 1; i < count; i++)
+		running[i]->is_down = true;
+	if (!request(running[0], (struct level){.kind = LEVEL_QUORUM}, 0))
+		return "a majority cannot read after the faults";
+	return (acknowledged & ~seen) != 0 ? "a read at quorum has missed a write" : NULL;
 }
 
 static bool run_seed(uint64_t seed)
 {
+	const char *finding = NULL;
 	uint64_t next_write = 1;
+	int step = 0;
 	numbers = (struct random){seed};
 	acknowledged = 0;
-	node_count = 1 + draw(5);
+	pull_rarity = draw(2) == 0 ? 1 : 20;
+	node_count = 1 + draw(7);
 	for (size_t i = 0; i < NODES; i++)
-		begin_empty(i);
-	for (int step = 0; step < STEPS; step++) {
-		size_t index = draw(node_count), other = draw(node_count);
-		struct node *node = &nodes[index];
-		uint64_t choice = draw(100);
-		learn_replicas(node);
-		node->is_settled |= level_may_settle(&node->roster);
-		if (choice < 20) {
-			node->is_down = draw(3) == 0;
-		} else if (choice < 23) {
-			begin_empty(index);
-			rebuilds++;
-		} else if (choice < 24 && node_count < NODES) {
-			node_count++;
-		} else if (node->is_down) {
-			continue;
-		} else if (choice < 40) {
-			acknowledged |= next_write != 0 && request(node, next_write) ? next_write : 0;
-			next_write <<= 1;
-		} else if (choice < 55 && read_is_stale(node)) {
-			printf("seed %" PRIu64 ", step %d: a read at quorum has missed a write\n", seed, step);
-			return false;
-		} else if (choice >= 55 && other != index && !nodes[other].is_down) {
-			pull(node, other);
-		}
+		nodes[i] = (struct node){.roster = {.extension = (void *)&nodes[i], .self = i + 1}};
+	for (size_t i = 0; i < 3 * node_count * node_count; i++)
+		pull(&nodes[i / node_count % node_count], &nodes[i % node_count]);
+	while (finding == NULL && step++ < STEPS)
+		finding = take_step(&next_write);
+	if (finding != NULL || (finding = check_recovery()) != NULL)
+		printf("seed %" PRIu64 ", step %d: %s\n", seed, step, finding);
+	for (struct node *node = nodes; node < nodes + NODES; node++) {
+		bytes_finish(&node->roster.members);
+		bytes_finish(&node->settled_for);
+		level_finish(&node->sources);
 	}
-	return true;
+	return finding == NULL;
 }
 
 int main(int argc, char **argv)
@@ -171,6 +324,7 @@ int main(int argc, char **argv)
 		if (!run_seed(seed))
 			return 1;
 	}
-	printf("%ld reads, %ld refused, %ld rebuilds\n", reads, refusals, rebuilds);
-	return reads > rebuilds && refusals > 0 && rebuilds > 0 ? 0 : 1;
+	printf("%ld reads, %ld refused, %ld rebuilds, %ld replicas forgotten, %ld kept\n", reads, refusals, rebuilds,
+	       forgotten, kept);
+	return reads > rebuilds && refusals > 0 && rebuilds > 0 && forgotten > 0 && kept > 0 ? 0 : 1;
 }

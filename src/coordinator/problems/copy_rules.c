@@ -64,7 +64,7 @@ static void rule_emptied_replica(struct problem_list *list, const struct member_
 	               problem_add(list, PROBLEM_REPLICA_LOST, slice_of(member->name),
 	                           "its replica of the store has lost its file, and no running node has another"),
 	               "Start a node that has a replica, put the disk back, or restore the store from a backup as the "
-	               "manual's page on the store shows. To give up the data, run: clusterctl store forget %s",
+	               "manual's page on the store shows. To give up the data, run: clusterctl store forget %s --force",
 	               buffer_string(&name));
 	buffer_finish(&name);
 }
@@ -86,7 +86,7 @@ static void rule_lost_replica(struct problem_list *list, const struct copy_inven
 		problem_remedy(list, problem,
 		               "Start a node that has a replica, and load the store there, or restore the store from a "
 		               "backup as the manual's page on the store shows. To give up this replica's data, run: "
-		               "clusterctl store forget %s",
+		               "clusterctl store forget %s --force",
 		               name);
 	else if (is_copying)
 		problem_remedy(list, problem,

@@ -116,6 +116,7 @@ until_true "the only replica without its file is a problem" has_problem "replica
 must store_is "0 1 b (missing)"
 fails "and completes no backup" "b (missing)" backup run
 fails "nor does it leave" "only copy of: the store" of b member leave
+fails "nor is it forgotten" "no running replica has a copy of the store" of a store forget b
 must backup forget-store
 until_true "until it is forgotten" store_is "1 1 b"
 must backup run

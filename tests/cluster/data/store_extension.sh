@@ -34,6 +34,10 @@ refused 1 "must not be less than retention" of a extension load store max_retent
 must of a extension load store sync_interval=1d
 refused 1 "level one needs 2 nodes" of a store put s early v --level one
 
+# A request at a quorum asks more replicas while they are new.
+reload sync_interval=20ms
+for name in a b c d; do until_true "$name has copied the others" is_settled "$name"; done
+
 # Anti-entropy is as good as off, so a copy on another node can only come from the level.
 reload sync_interval=1d timeout=20s
 for case in none:a 'one:a[cd]' 'two:a(b[cd]|cd)' three:abcd 'quorum:a[bcd]{2}' local_quorum:ab each_quorum:abcd ALL:abcd; do

@@ -33,7 +33,6 @@ must of a store put s first v
 for name in b c; do reload "$name" sync_interval=1d; done
 for name in a b c; do until_true "$name counts only the nodes with the store" counts "$name" a b c; done
 # A read at `quorum` counts a new replica only after it has copied the others, which takes rounds.
-is_settled() { of "$1" rpc call store sync "" >/dev/null && [ -e "$work/$1/extensions/store/store.db.settled" ]; }
 for name in a b c; do until_true "$name has copied the others" is_settled "$name" >/dev/null; done
 must of a store put s k v --level all
 
@@ -149,6 +148,7 @@ must of a store put s stays v
 # Replicas that are down count, also after a restart.
 refused 1 "because it is alive" of a store forget e
 refused 1 "has no replica" of a store forget nobody
+for name in a b c; do until_true "$name has copied the others" is_settled "$name" >/dev/null; done
 stop_member e
 is_down() { of a store replicas | grep -q "^$1 .*down"; }
 until_true "e is down" is_down e
@@ -156,6 +156,7 @@ refused 1 "level all needs 4 nodes" of a store put s k v --level all
 must of a store forget e
 until_true "the others learn that it is forgotten" counts b a b c
 must of a store put s k v --level all
+for name in a b c; do until_true "$name has copied the others" is_settled "$name" >/dev/null; done
 for name in a b c plain; do kill_member "$name"; done
 restart a
 until_true "a restarts alone" holds a stays v

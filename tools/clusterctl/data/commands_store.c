@@ -50,6 +50,7 @@ static const struct command_line commands[] = {
 		.example = "clusterctl store forget n3",
 		.values_min = 1,
 		.values_max = 1,
+		.flags = {{"--force", NULL, NULL, "give up the writes that no running replica may have"}},
 		.run = run_store_forget,
 	},
 	{

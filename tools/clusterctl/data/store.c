@@ -193,12 +193,38 @@ static const char *running_replica(struct context *context)
 	return NULL;
 }
 
+/* Whether the node has a replica on record, and no running replica has a copy of the store. */
+static bool may_have_last_copy(struct context *context, const char *node)
+{
+	bool is_listed = false;
+	JSON_EACH (copy, copies_of_kind(copies_of(context), "store")) {
+		if (json_is(json_get(copy, "state"), "whole") || json_is(json_get(copy, "state"), "behind"))
+			return false;
+		is_listed |= json_is(json_get(copy, "node"), node) || slice_equal(json_get(copy, "id"), slice_of(node));
+	}
+	return is_listed;
+}
+
+/* Says what is given up, and returns whether the operator has allowed that. */
+static bool gives_up(const struct arguments *arguments, const char *loss)
+{
+	const char *node = arguments->values[0];
+	if (flag_given(arguments, "--force"))
+		fprintf(stderr, "%s: forgotten, although %s\n", node, loss);
+	else
+		print_error(
+			"%s is not forgotten, because %s. Start an absent replica, load its store and try again, or "
+			"give those writes up with --force.",
+			node, loss);
+	return flag_given(arguments, "--force");
+}
+
 /* The replicas keep a list for the consistency levels, which needs no quorum. The catalog keeps one for the inventory, which
  * outlasts the replicas. Either list may lack the node. */
 int run_store_forget(struct context *context, const struct arguments *arguments)
 {
 	const char *node = arguments->values[0];
-	const char *other;
+	const char *other = NULL;
 	bool answered;
 	if (!check_text(node, "the node"))
 		return EXIT_USAGE;
@@ -208,11 +234,19 @@ int run_store_forget(struct context *context, const struct arguments *arguments)
 	code = ask_service(context, NULL, "store", "forget", slice_of(node), &answered);
 	if (answered && code == ERR_NOT_FOUND && (other = running_replica(context)) != NULL)
 		code = ask_service(context, other, "store", "forget", slice_of(node), &answered);
+	if (answered && code == ERR_LIMIT) {
+		if (!gives_up(arguments, context->error.text))
+			return EXIT_FAILED;
+		code = ask_service(context, other, "store", "give_up", slice_of(node), &answered);
+	}
 	if (!answered)
 		return report(context);
 	const struct error refusal = context->error;
 	/* The replicas refuse to forget one that runs, but the leader does so if that replica has lost its data. */
 	bool has_refused = code != 0 && code != ERR_NOT_FOUND && code != ERR_INVALID && code != ERR_CONFLICT;
+	if (code != 0 && !has_refused && may_have_last_copy(context, node) &&
+	    !gives_up(arguments, "no running replica has a copy of the store, so all of its writes may be lost"))
+		return EXIT_FAILED;
 	int recorded = has_refused
 	                       ? code
 	                       : try_ask_within(context, msec_earlier(context->timeout, LEADER_RESPONSE_MS),
@@ -240,7 +274,8 @@ int run_backup_forget_store(struct context *context, const struct arguments *arg
 		if (code != 0 || json_is(state, "whole") || json_is(state, "behind") || json_is(state, "copying"))
 			continue;
 		code = call_command(context, "store forget",
-		                    (const char *[]){arena_string(&context->arena, json_get(copy, "id")), NULL}, NULL);
+		                    (const char *[]){arena_string(&context->arena, json_get(copy, "id")), NULL},
+		                    (const char *[]){"--force", "", NULL});
 		if (code == 0)
 			fprintf(stderr, "gave up the replica of %s\n",
 			        json_keep(&context->arena, json_get(copy, "node")));
