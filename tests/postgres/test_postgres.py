@@ -172,9 +172,10 @@ def test_late_commits_and_refusals(system):
     outbox.signal(Key("notes-2"), "note", "early")
     assert settled(system)[2:] == ["refused", "delivered", "delivered"]
     assert "nobody" in system.column("SELECT error FROM clusterd_outbox WHERE state = 'refused'")[0]
-    problems = "SELECT 1 FROM problem WHERE kind = 'outbox_undelivered'"
-    until(lambda: system.client.sql(problems))
-    system.connection.execute("DELETE FROM clusterd_outbox WHERE state = 'refused'")
+    problems = "SELECT substr(cause, -3) AS count FROM problem WHERE kind = 'outbox_undelivered'"
+    outbox.start("Undeployed")  # It stays pending.
+    until(lambda: system.client.sql(problems) == [{"count": ": 2"}])
+    system.connection.execute("DELETE FROM clusterd_outbox WHERE state <> 'delivered'")
     until(lambda: not system.client.sql(problems))
     system.run("tables")  # It does not wait for the open transaction.
     slow.commit()

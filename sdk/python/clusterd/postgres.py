@@ -124,7 +124,8 @@ STAMP_JOB_ROWS = "UPDATE clusterd_outbox SET receipt = %s, job = %s WHERE id = A
 LOST = """the cluster has been restored to a time before %d rows of clusterd_outbox were delivered.
 Their workflows will run again, and a transact without a key will commit again. To send them again:
     UPDATE clusterd_outbox SET state = 'pending' WHERE state = 'lost'"""
-UNDELIVERED = "SELECT count(*) FROM clusterd_outbox WHERE state IN ('refused', 'lost', 'unknown')"
+UNDELIVERED = """SELECT count(*) FROM clusterd_outbox
+    WHERE state IN ('refused', 'lost', 'unknown') OR state IN ('pending', 'sending') AND error IS NOT NULL"""
 LINEAGE = "SELECT value FROM meta WHERE key IN ('lineage_id', 'cluster_id') ORDER BY key DESC LIMIT 1"
 GONE = """SELECT value FROM json_each(?1) WHERE CASE WHEN value LIKE 'key:%'
     THEN NOT EXISTS (SELECT 1 FROM pi_instance i WHERE i.key = substr(value, 5))
@@ -455,7 +456,7 @@ def _marker(client: Client, key: str) -> str:
 
 
 def _report_undelivered(connection: Any, client: Client, may_be_new: bool) -> None:
-    """Keeps the number of refused, lost and unknown rows in a key, which the cluster lists as a problem.
+    """Keeps the number of rows that are set aside or wait with an error in a key, which raises a problem.
 
     Counting reads the whole table, so it is skipped while no such row is known.
     """
@@ -499,7 +500,6 @@ def _deliver(connection: Any, client: Client, stop: threading.Event) -> bool:
     for number in paths:
         if stop.is_set():
             break
-        state = ""
         _execute(connection, CLAIM_ROW, marker, _target(paths[number]), number)
         with connection.transaction():
             rows = _cursor(connection).execute(LOCK_ROW, [number]).fetchall()
@@ -514,8 +514,8 @@ def _deliver(connection: Any, client: Client, stop: threading.Event) -> bool:
                     error = "it may have been delivered, and the cluster no longer remembers"
                 if error and (state, error) != ("pending", known):
                     log.error("row %d of clusterd_outbox is %s: %s", number, state, error)
+                    is_undelivered = True
                 connection.execute(END_ROW, (state, error, instance, number))
-        is_undelivered = is_undelivered or state in ("refused", "unknown")
     if is_undelivered:
         _report_undelivered(connection, client, True)
     _check_receipts(connection, client, list(paths))

@@ -98,7 +98,8 @@ const STAMP_ROWS = `UPDATE clusterd_outbox SET receipt = $1 WHERE id = ANY($2)`;
 const LOSE_JOB_ROWS = `UPDATE clusterd_outbox SET state = 'lost' WHERE state = 'delivered' AND receipt < $1 AND job = $2
     RETURNING id`;
 const STAMP_JOB_ROWS = `UPDATE clusterd_outbox SET receipt = $1, job = $2 WHERE id = ANY($3)`;
-const UNDELIVERED = `SELECT count(*)::text AS count FROM clusterd_outbox WHERE state IN ('refused', 'lost', 'unknown')`;
+const UNDELIVERED = `SELECT count(*)::text AS count FROM clusterd_outbox
+    WHERE state IN ('refused', 'lost', 'unknown') OR state IN ('pending', 'sending') AND error IS NOT NULL`;
 const RESEND = `UPDATE clusterd_outbox SET state = 'pending' WHERE state = 'lost'`;
 const LINEAGE = `SELECT value FROM meta WHERE key IN ('lineage_id', 'cluster_id') ORDER BY key DESC LIMIT 1`;
 const GONE = `SELECT value FROM json_each(?1) WHERE CASE WHEN value LIKE 'key:%'
@@ -354,7 +355,7 @@ export class Database<C extends Connection = Connection> {
     for (const { id, path } of open) {
       if (signal?.aborted) break;
       await this.#execute(CLAIM_ROW, marker, targetOf(path!), id);
-      const outcome = await this.#transaction(async (connection) => {
+      const hasNewError = await this.#transaction(async (connection) => {
         const [row] = await rowsOf(connection, LOCK_ROW, id);
         if (!row) return undefined;
         const isRemembered =
@@ -362,12 +363,12 @@ export class Database<C extends Connection = Connection> {
         const isSafe = isRemembered || (await hasStarted(client, row.path!));
         const overtaken: Delivery = ["refused", `the later row ${row.newer} for its instance has been sent`, null];
         const [state, error, instance] = row.newer ? overtaken : isSafe ? await send(client, row) : UNKNOWN;
-        if (error && (state !== "pending" || error !== row.error))
-          console.error(`row ${id} of clusterd_outbox is ${state}: ${error}`);
+        const isNews = error && (state !== "pending" || error !== row.error);
+        if (isNews) console.error(`row ${id} of clusterd_outbox is ${state}: ${error}`);
         await connection.query(END_ROW, [state, error, instance, id]);
-        return state;
+        return isNews;
       });
-      isUndelivered ||= outcome === "refused" || outcome === "unknown";
+      isUndelivered ||= Boolean(hasNewError);
     }
     if (isUndelivered) await this.#reportUndelivered(client, true);
     await this.#checkReceipts(client, open);
