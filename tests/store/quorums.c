@@ -22,9 +22,8 @@ static struct node {
 	uint64_t writes; /* This has a bit for each write. */
 	uint64_t side;   /* of a partition */
 	bool is_down;
-	bool is_alone; /* It is empty, and serves no request before it has met another replica. */
 	bool has_left;
-	bool was_forgotten;
+	bool was_forgotten; /* This includes the replicas that only a forgotten one knew. */
 } nodes[NODES];
 static const char *const names[NODES] = {"a", "b", "c", "d", "e", "f", "g", "h"};
 static size_t node_count;
@@ -88,7 +87,6 @@ static void take_roster(struct node *node, const struct node *from)
 	roster_write(&from->roster, &encoded);
 	roster_merge(&node->roster, bytes_span(&encoded));
 	node->roster.informed = true;
-	node->is_alone = false;
 	roster_heard(&node->roster, from->roster.self, true);
 	roster_find(&node->roster, from->roster.self)->greeted = true;
 	bytes_finish(&encoded);
@@ -161,7 +159,6 @@ static void rebuild(struct node *node)
 	uint64_t remaining = 0;
 	node->writes = node->settled_for.size = 0;
 	node->roster.changes++;
-	node->is_alone = true;
 	for (size_t i = 0; i < node_count; i++)
 		remaining |= nodes[i].was_forgotten || nodes[i].has_left ? 0 : nodes[i].writes;
 	acknowledged &= remaining;
@@ -172,6 +169,7 @@ static void add(struct node *sponsor)
 {
 	struct node *node = &nodes[node_count++];
 	node->side = sponsor->side;
+	node->was_forgotten = sponsor->was_forgotten;
 	roster_refresh(&node->roster);
 	greet(node, sponsor);
 }
@@ -195,7 +193,8 @@ static void forget(struct node *node, size_t index)
 		bool may = level_may_forget(&level, &node->roster, &error) == 0;
 		if (may)
 			roster_forget(&node->roster, member);
-		nodes[index].was_forgotten |= may;
+		for (size_t i = 0; may && i < node_count; i++)
+			nodes[i].was_forgotten |= i == index || roster_find(&node->roster, i + 1) == NULL;
 		forgotten += may;
 		kept += !may;
 	}
@@ -244,9 +243,6 @@ static const char *take_step(uint64_t *next_write)
 		rebuild(node);
 	} else if (node->is_down) {
 		return NULL;
-	} else if (node->is_alone) {
-		if (node != &nodes[other] && reaches(node, &nodes[other]))
-			greet(node, &nodes[other]);
 	} else if (choice < 40 && node_count < NODES) {
 		add(node);
 	} else if (choice == 40 && draw(2) == 0) {
