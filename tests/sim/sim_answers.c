@@ -39,10 +39,11 @@ static bool disk_fails(const struct sim_client *client)
 
 /* --- answers to what changes something ----------------------------------------------------------------------------- */
 
+static const char phrase[] = " cannot be placed even if nothing else runs";
+
 /* Only the first answer to a registration has the leader's warning about a job that fits on no node. */
 static void append_without_leader_warning(struct buffer *out, struct slice payload)
 {
-	static const char phrase[] = " cannot be placed even if nothing else runs";
 	const char *end = payload.data + payload.size;
 	const char *from = payload.size != 0 ? memmem(payload.data, payload.size, phrase, strlen(phrase)) : NULL;
 	const char *to = from != NULL ? memmem(from, (size_t)(end - from), "\\n", 2) : NULL;
@@ -78,6 +79,11 @@ static void check_again(struct sim *sim, struct client_request *request, const C
 	if (response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_FINISHED)
 		return; /* asked to wait, it tells how it is now */
 	if (request->load->answer_may_change != NULL && request->load->answer_may_change(request))
+		return;
+	static const char warning[] = "{\"warning\":";
+	/* The leader's warning takes the place of the whole answer to a scaling, and only in the first answer. */
+	if (payload.size >= strlen(warning) && memcmp(payload.data, warning, strlen(warning)) == 0 &&
+	    memmem(payload.data, payload.size, phrase, strlen(phrase)) != NULL)
 		return;
 	struct text *again = answer_text(response, payload);
 	if (request->answer == NULL)

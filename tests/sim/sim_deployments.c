@@ -95,6 +95,14 @@ static void choose_file(struct sim *sim, struct deployment *command)
 	command->undoes = sim_chance(sim, 80);
 }
 
+/* `job start` does not repeat an update that awaits its promotion, also if no canary has started yet. */
+static uint32_t version_to_start(struct sim *sim, const struct job *job)
+{
+	bool is_unpromoted = machine_version(newest_machine(sim)) >= FEATURE_TASK_VERSIONS && job_mixes_versions(job) &&
+	                     job->definition->job->update.canary > 0 && !job->rollout.promoted;
+	return (is_unpromoted ? job->rollout.previous : job_placed_definition(job))->version;
+}
+
 static void choose(struct sim *sim, const struct machine *machine, struct deployment *command)
 {
 	static const uint32_t others[] = {PUT_SECRET,      PUT_SECRET,    PUT_SECRET,   PROJECT_REVERT, PROJECT_REVERT,
@@ -126,7 +134,7 @@ static void choose(struct sim *sim, const struct machine *machine, struct deploy
 		bool is_known = stops && job != NULL && verdicts_at_rest() &&
 		                (job->rollout.state != ROLLOUT_PAUSED ||
 		                 machine_version(newest_machine(sim)) >= FEATURE_TASK_VERSIONS);
-		load.stopped_version = is_known ? job_placed_definition(job)->version : 0;
+		load.stopped_version = is_known ? version_to_start(sim, job) : 0;
 	}
 }
 
