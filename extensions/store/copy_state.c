@@ -81,11 +81,12 @@ static int64_t millionths_missing(const struct store *store)
 {
 	const struct member *peer = roster_find(&store->roster, store->peer);
 	int64_t left = (int64_t)count_unpulled(store) * BUCKETS;
-	if (left == 0)
+	int64_t all = (int64_t)count_peers(store, false) * BUCKETS;
+	if (left == 0 || all == 0)
 		return store->copy.fill == FILL_DONE ? 0 : ALL_MISSING;
 	if (peer != NULL && peer->pulling && !peer->pulled && roster_is_peer(&store->roster, peer))
 		left -= BUCKETS - store->copy.buckets_left;
-	return left * ALL_MISSING / ((int64_t)count_peers(store, false) * BUCKETS);
+	return left * ALL_MISSING / all;
 }
 
 static void become_filled(struct store *store)
