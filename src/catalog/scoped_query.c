@@ -23,6 +23,7 @@ static const struct {
 	{"reused_call", IS_VISIBLE("instance")},
 	{"pi_event", IS_VISIBLE("instance")},
 	{"signal", IS_VISIBLE("instance")},
+	{"value_types", IS_VISIBLE("instance")},
 	{"published", IS_VISIBLE("instance")},
 	{"instance_parent", IS_VISIBLE("instance") " AND " IS_VISIBLE("parent")},
 	{"instance_label", IS_VISIBLE("instance")},

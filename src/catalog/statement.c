@@ -80,6 +80,7 @@ static const char *const texts[STATEMENT_COUNT] = {
 	PROBLEM_STATEMENTS(CODE_STATEMENT_TEXT)
 	RETENTION_STATEMENTS(CODE_STATEMENT_TEXT)
 	UNPUBLISHED_STATEMENTS(CODE_STATEMENT_TEXT)
+	VALUE_TYPES_STATEMENTS(CODE_STATEMENT_TEXT)
 	HELD_STATEMENTS(CODE_STATEMENT_TEXT)
 	REMEMBERED_KEY_STATEMENTS(CODE_STATEMENT_TEXT)
 	[STATEMENT_QUEUE_JOIN] = "INSERT INTO queue_entry (instance, queue, position) VALUES (?1, ?2, ?3)",
@@ -90,7 +91,7 @@ static const char *const texts[STATEMENT_COUNT] = {
 				  COUNT_IN_RANGE("stream") ", " COUNT_IN_RANGE("stream_chunk") ", "
 				  COUNT_IN_RANGE("stream_writer") ", " COUNT_IN_RANGE("file_owner") ", "
 				  COUNT_IN_RANGE("instance_parent") ", " COUNT_IN_RANGE("published") ", "
-				  COUNT_IN_RANGE("pi_usage") ", " COUNT_IN_RANGE("step_result"),
+				  COUNT_IN_RANGE("pi_usage") ", " COUNT_IN_RANGE("step_result") ", " COUNT_IN_RANGE("value_types"),
 	CODE_STATEMENTS(CODE_STATEMENT_TEXT)
 	[STATEMENT_RANGE_CALLS] = "DELETE" IN_RANGE("pi_call"),
 	[STATEMENT_RANGE_HISTORY] = "DELETE" IN_RANGE("pi_history"),

@@ -21,6 +21,7 @@
 #include "catalog/tables/remembered_keys.h"
 #include "catalog/tables/retention.h"
 #include "catalog/tables/unpublished.h"
+#include "catalog/tables/value_types.h"
 #include "catalog/tables/stored_files.h"
 #include "base/error.h"
 #include "base/time.h"
@@ -74,6 +75,7 @@ enum statement_id {
 	PROBLEM_STATEMENTS(CODE_STATEMENT_ID)
 	RETENTION_STATEMENTS(CODE_STATEMENT_ID)
 	UNPUBLISHED_STATEMENTS(CODE_STATEMENT_ID)
+	VALUE_TYPES_STATEMENTS(CODE_STATEMENT_ID)
 	HELD_STATEMENTS(CODE_STATEMENT_ID)
 	REMEMBERED_KEY_STATEMENTS(CODE_STATEMENT_ID)
 	STATEMENT_RANGE_COUNT,

@@ -27,6 +27,7 @@
 	HASHED("pi_checkpoint", "instance", "Last checkpoints of instances") \
 	HASHED("instance_parent", "instance, parent, ref", "Children that workflow functions await") \
 	HASHED("published", "instance, name", "Values that instances have published") \
+	HASHED("value_types", "instance, kind, position", "Types that SDKs have sent beside values") \
 	HASHED("timer", "due_ms, instance, ref", "Sleeps, pending retries and delayed starts") \
 	HASHED("signal", "instance, name, key, seq", "Signals that no wait has consumed") \
 	HASHED("request", "id", "Requests to instances, and their replies") \

@@ -236,8 +236,22 @@ void native_finish(struct native *native);
 void handle_native(
 	struct exchange *exchange); /* the handler of a route that needs only native_bind and reply_payload */
 
+/* envelopes.c */
+#define ENVELOPE(members) QUERY("envelope", AS_BOOL, "The body is an object with " members ", as the SDKs send it")
+/* These give the body, or what is inside it if that parameter is set. False: they have responded with an error. */
+bool envelope_of_args(struct exchange *exchange, struct slice *ret_args, ProtobufCBinaryData *ret_types);
+bool envelope_of_value(struct exchange *exchange, struct slice *ret_value, ProtobufCBinaryData *ret_types);
+ProtobufCBinaryData types_in_member(const struct parameter_value *member);               /* which may be NULL */
+void write_types(struct json_writer *json, const char *name, ProtobufCBinaryData types); /* unless they are empty */
+/* For a query of the table value_types, which a server of release 0.10 lacks. */
+bool repeat_without_types(struct exchange *exchange, const Clusterd__Wire__Error *error);
+
 /* rows.c */
+#define TYPES_AT(instance, kind, position)                                                                            \
+	"(SELECT types FROM value_types WHERE instance = " instance " AND kind = '" kind "' AND position = " position \
+	")"
 struct query {
+	bool reads_types; /* with TYPES_AT */
 	struct buffer sql;
 	char *parameters[ROUTE_PARAMETERS_MAX];
 	size_t count;
@@ -267,7 +281,7 @@ int64_t row_number(struct slice row, size_t index);    /* 0 for null */
 char *start_key(struct exchange *exchange);
 /* Prepares the native request of a route that signals or starts. Returns NULL if it has responded with an error. */
 Clusterd__Wire__Start *bind_start_with_signal(struct exchange *exchange, struct slice *ret_args);
-void reply_outcome(struct exchange *exchange, uint64_t id, const char *state, struct slice result, const char *error);
+void reply_without_result(struct exchange *exchange, const char *state); /* of the instance or job exchange->id */
 void reply_finished(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload);
 void reply_state(struct exchange *exchange, const char *table); /* of the instance or job exchange->id */
 

@@ -44,6 +44,7 @@ void query_send(struct exchange *exchange, struct query *query, uint32_t limit, 
 	memcpy(body->parameters, query->parameters, query->count * sizeof *body->parameters);
 	body->n_parameters = query->count;
 	body->row_limit = limit;
+	exchange->native.failed = query->reads_types ? repeat_without_types : NULL;
 	buffer_finish(&query->sql);
 	native_send(&exchange->native, SLICE(""), done);
 }
@@ -96,7 +97,10 @@ void row_write(struct json_writer *json, const Clusterd__Wire__Rows *rows, struc
 	json_begin_object(json, NULL);
 	json_iterate(&cells, row);
 	for (size_t i = 0; i < rows->n_columns && json_next(&cells, &key, &cell); i++) {
-		bool marked = rows->columns[i][0] == '$'; /* a query's way to say that a column holds JSON */
+		/* The name of a column that holds JSON begins with $, or with ? if the member is omitted for NULL. */
+		bool marked = rows->columns[i][0] == '$' || rows->columns[i][0] == '?';
+		if (rows->columns[i][0] == '?' && json_kind(cell) == JSON_NULL)
+			continue;
 		if (json_kind(cell) == JSON_STRING && (marked || holds_json(rows->columns[i]))) {
 			buffer_clear(&plain);
 			json_unquote(&plain, cell);

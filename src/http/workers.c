@@ -304,6 +304,7 @@ static void assign(struct worker *worker, const Clusterd__Wire__Assignment *assi
 	json_write_string(&json, "process", assignment->process);
 	json_write_int(&json, "version", assignment->version);
 	json_write_raw(&json, "input", input);
+	write_types(&json, "args_types", assignment->args_types);
 	json_write_int(&json, "instance", (int64_t)assignment->instance);
 	json_write_int(&json, "ref", assignment->ref);
 	json_write_int(&json, "attempt", (int64_t)(assignment->attempt & ATTEMPT_NUMBER_MASK));
@@ -654,7 +655,7 @@ const struct route worker_routes[] = {
 	 .permission = PERMISSION_WORK,
 	 .response = "{calls:[Assignment{call:string,process:string,version:integer,input:object,instance:integer,ref:integer,"
 	             "attempt:integer,timeout_ms:integer,heartbeat_ms:integer,started_ms?:integer,traceparent?:string,"
-	             "lineage?:string,retries_left?:integer,crashes?:integer,no_function?:boolean}],cancel:[string],"
+	             "args_types?:any,lineage?:string,retries_left?:integer,crashes?:integer,no_function?:boolean}],cancel:[string],"
 	             "timed_out?:[string],taken:[string],reset:boolean,"
 	             "protocol?:integer,retry_times?:boolean,keeping?:boolean,successors?:boolean,sequences?:boolean,"
 	             "drops?:boolean,warnings?:[{process:string,message:string}],signatures?:[{process:string,signature:string}]}",

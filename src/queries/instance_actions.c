@@ -33,6 +33,7 @@ static void fill_signal(void *body, const struct action_options *options)
 	Clusterd__Wire__Signal *signal = body;
 	signal->name = (char *)(uintptr_t)options->signal;
 	signal->key = (char *)(uintptr_t)(options->signal_key != NULL ? options->signal_key : "");
+	signal->types = options->types;
 }
 
 #define CONTROL(action, label, past, node, route, bulk) \

@@ -22,6 +22,7 @@ struct action_options {
 	const char *signal;          /* signal: its name, its key (or NULL) and its value */
 	const char *signal_key;
 	struct slice value;
+	ProtobufCBinaryData types; /* of that value */
 };
 
 struct instance_action {

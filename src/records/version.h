@@ -209,6 +209,7 @@ enum {
 	FEATURE_LASTING_KEYS = 12,    /* No count deletes a key that a user has chosen. */
 	FEATURE_SETTLED_ENDS = 12,    /* An accepted signal or start is handled, refused or reported. */
 	FEATURE_FORCED_RETRIES = 12,  /* The command `fail` names the failures that ended it, and their handlers. */
+	FEATURE_VALUE_TYPES = 12,     /* The types of a value travel beside its JSON. */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

@@ -138,11 +138,12 @@ static int change_instance(struct catalog *catalog, enum statement_id id, uint64
 
 static int delete_instance(struct catalog *catalog, uint64_t id, int *rows)
 {
-	static const enum statement_id parts[] = {STATEMENT_STEP_RESULTS_DELETE, STATEMENT_REQUESTS_DELETE,
-	                                          STATEMENT_CALLS_DELETE, STATEMENT_HISTORY_DELETE, STATEMENT_SIGNALS_DELETE,
-	                                          STATEMENT_STREAMS_DELETE, STATEMENT_CHUNKS_DELETE, STATEMENT_WRITERS_DELETE,
-	                                          STATEMENT_FILE_OWNERS_DELETE, STATEMENT_USAGE_DELETE,
-	                                          STATEMENT_CHECKPOINT_DELETE, STATEMENT_LINKS_DELETE, STATEMENT_PUBLISHED_DELETE};
+	static const enum statement_id parts[] = {
+		STATEMENT_STEP_RESULTS_DELETE, STATEMENT_REQUESTS_DELETE, STATEMENT_CALLS_DELETE,
+		STATEMENT_HISTORY_DELETE,      STATEMENT_SIGNALS_DELETE,  STATEMENT_STREAMS_DELETE,
+		STATEMENT_CHUNKS_DELETE,       STATEMENT_WRITERS_DELETE,  STATEMENT_FILE_OWNERS_DELETE,
+		STATEMENT_USAGE_DELETE,        STATEMENT_TYPES_DELETE,    STATEMENT_CHECKPOINT_DELETE,
+		STATEMENT_LINKS_DELETE,        STATEMENT_PUBLISHED_DELETE};
 	int result = 0;
 	for (size_t i = 0; i < sizeof parts / sizeof *parts && result == 0 && *rows > 0; i++)
 		result = delete_rows(catalog, parts[i], id, rows);

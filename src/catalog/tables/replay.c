@@ -91,6 +91,10 @@ static int expire_batch(struct catalog *catalog, uint64_t instance, msec before,
 		result = run(catalog, STATEMENT_STEP_RESULTS_TRIM, instance, last[1], 0);
 	if (result == 0)
 		result = run(catalog, STATEMENT_REQUESTS_TRIM, instance, last[0], (uint64_t)before);
+	if (result == 0)
+		result = run(catalog, STATEMENT_TYPES_TRIM_CALLS, instance, last[1], 0);
+	if (result == 0)
+		result = run(catalog, STATEMENT_TYPES_TRIM_REPLIES, instance, last[0], 0);
 	return result != 0 ? result : run(catalog, STATEMENT_CHECKPOINT_ADVANCE, instance, 0, 0);
 }
 

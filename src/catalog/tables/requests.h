@@ -61,6 +61,7 @@ int catalog_abandoned_since(struct catalog *catalog, msec since, catalog_loss_vi
 /* clang-format off */
 #define QUEUED_SIGNAL_COLUMNS(FIRST, NEXT) \
 	FIRST(struct slice, name, name) NEXT(struct slice, key, name) NEXT(struct slice, value, name) \
+	NEXT(uint64_t, seq, number) \
 	NEXT(bool, is_settled, number) /* Its row of `request` decides what happens at the end of the instance. */
 struct queued_signal { ROW_MEMBERS(QUEUED_SIGNAL_COLUMNS) };
 /* clang-format on */

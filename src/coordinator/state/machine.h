@@ -144,6 +144,7 @@ struct running {
 	bool knows_reuse;
 	bool has_no_keys;        /* it certainly has no row in step_result */
 	bool has_no_signals;     /* it certainly has no row in signal */
+	bool has_no_types;       /* it certainly has no row in value_types */
 	struct text *reuse;      /* see reuse_options_of */
 	struct text *queue;      /* NULL: none */
 	struct text *started_by; /* the name of a token; NULL: unknown */
@@ -248,6 +249,7 @@ struct effect {
 	const struct definition *workflow; /* FINISHED */
 	msec elapsed;          /* FINISHED: since its start */
 	struct text *result;   /* FINISHED; held, or NULL */
+	bool may_have_types;   /* FINISHED: the catalog may have types for the result */
 	struct text *error;    /* FINISHED, JOB_CHANGED; held, or NULL */
 	struct text *key;      /* KEY_CHANGED, TOPIC_CHANGED, VOLUME_LEFT; held */
 	uint64_t lease;        /* LEASE_… */

@@ -10,17 +10,20 @@
 	" AS \"$outcome\" FROM json_each(?) AS wanted"                                           \
 	" WHERE NOT EXISTS (SELECT 1 FROM " table " WHERE id = wanted.value AND " pending ")"
 /* A short result saves the client a request. It is concatenated, so that it arrives byte for byte. */
-#define OUTCOME(state, member, column)                                                              \
-	"iif(state = '" state "' AND length(CAST(" column " AS BLOB)) <= 2000, '{\"id\":' || id ||" \
-	" ',\"state\":\"" state "\",\"" member "\":' || " column " || '}', NULL)"
+#define OUTCOME(state, member, column, types)                                                                        \
+	"(SELECT iif(state = '" state "' AND length(CAST(" column " || typed AS BLOB)) <= 2000, '{\"id\":' || id ||" \
+	" ',\"state\":\"" state "\",\"" member "\":' || " column " || typed || '}', NULL)"                           \
+	" FROM (SELECT ifnull(',\"types\":' || " types ", '') AS typed))"
 
 static const struct {
 	const char *name;
 	const char *sql;
 } kinds[] = {
-	{"instances",
-         FINISHED("pi_instance", "state IN ('running', 'paused')", OUTCOME("completed", "result", "result"))},
-	{"requests", FINISHED("request", "state = 'pending'", OUTCOME("replied", "value", "reply"))},
+	{"instances", FINISHED("pi_instance", "state IN ('running', 'paused')",
+                               OUTCOME("completed", "result", "result", TYPES_AT("pi_instance.id", "result", "0")))},
+	{"requests",
+         FINISHED("request", "state = 'pending'",
+                  OUTCOME("replied", "value", "reply", TYPES_AT("request.instance", "reply", "request.id")))},
 	{"jobs", FINISHED("job", "finished_ms IS NULL", "NULL")},
 };
 
@@ -69,6 +72,7 @@ static void find_finished(struct exchange *exchange)
 		reply_invalid(exchange, "ids must have at most %d non-negative integers", IDS_MAX);
 	} else {
 		struct query query = query_begin("");
+		query.reads_types = true;
 		query_add_text(exchange, &query, sql, arena_string(&exchange->arena, ids));
 		query_send(exchange, &query, IDS_MAX, reply_items);
 	}
@@ -78,7 +82,7 @@ static void find_finished(struct exchange *exchange)
 const struct route finished_routes[] = {
 	{"POST", "/v1/finished/{kind}", "findFinished", "Tell which of many instances, requests or jobs have finished",
 	 find_finished, .request = BODY(QUERY),
-	 .response = "{items:[{id:integer,outcome:{id:integer,state:string,result?:any,value?:any}?}]}",
+	 .response = "{items:[{id:integer,outcome:{id:integer,state:string,result?:any,value?:any,types?:any}?}]}",
 	 .parameters = PARAMETERS(PATH("kind", AS_TEXT, "instances, requests or jobs"),
 		MEMBER("ids", AS_ARRAY, "At most 1,000 ids", .required = true, .shape = "[integer]"), CONSISTENCY)},
 	{.method = NULL},

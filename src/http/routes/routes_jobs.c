@@ -118,7 +118,7 @@ static void dispatched(struct exchange *exchange, const Clusterd__Wire__Response
 	else if (response->started->existed)
 		reply_job_state(exchange);
 	else
-		reply_outcome(exchange, exchange->id, "pending", SLICE(""), "");
+		reply_without_result(exchange, "pending");
 }
 
 /* The leader would take a name to mean the newest job of any token, so the caller's own job is sent by its id. */

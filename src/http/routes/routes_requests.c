@@ -26,6 +26,8 @@ static void write_request(struct exchange *exchange, struct slice reply)
 	json_write_string(&exchange->json, "state", state_names[state]);
 	if (state != STATE(PENDING))
 		json_write_raw(&exchange->json, state == STATE(REPLIED) ? "value" : "error", reply);
+	if (state == STATE(REPLIED))
+		write_types(&exchange->json, "types", known->types);
 	json_end_object(&exchange->json);
 	reply_json(exchange);
 }
@@ -96,7 +98,9 @@ static void send_request(struct exchange *exchange)
 	Clusterd__Wire__Signal *body = native_bind(exchange);
 	if (strncmp(id, INSTANCE_KEY_PREFIX, strlen(INSTANCE_KEY_PREFIX)) == 0)
 		body->instance_key = id + strlen(INSTANCE_KEY_PREFIX);
-	send_bound(exchange, exchange->body);
+	struct slice value;
+	if (envelope_of_value(exchange, &value, &body->types))
+		send_bound(exchange, value);
 }
 
 void request_with_start(struct exchange *exchange)
@@ -141,7 +145,7 @@ const struct route request_routes[] = {
 	 "Send a request, and optionally wait for its reply; the body is its value", send_request,
 	 .request = BODY(ASK), .body = "any", .response = REPLY_SHAPE, .takes_instance_key = true,
 	 .parameters = PARAMETERS(INSTANCE, PATH("name", AS_TEXT, "The name of the request", .field = "name"),
-		QUERY("key", AS_TEXT, "The key of its signal, as JSON", .field = "key"), WAIT)},
+		QUERY("key", AS_TEXT, "The key of its signal, as JSON", .field = "key"), WAIT, ENVELOPE("`value` and `types`"))},
 	{"GET", "/v1/instances/{id}/requests", "listRequests", "List the requests of an instance and their replies",
 	 get_requests, .request = BODY(QUERY),
 	 .response = LIST_OF("WorkflowRequest{id:integer,instance:integer,name:string,state:" REQUEST_STATE_SHAPE

@@ -348,9 +348,10 @@ static const struct parameter members[] = {
 	MEMBER("name", AS_TEXT, "signal"),
 	MEMBER("key", AS_JSON, "signal"),
 	MEMBER("value", AS_JSON, "signal"),
+	MEMBER("types", AS_JSON, "signal"),
 	{.name = NULL},
 };
-enum { SAME_VERSIONS, FROM, FORCE, NAME, KEY, VALUE, MEMBER_COUNT };
+enum { SAME_VERSIONS, FROM, FORCE, NAME, KEY, VALUE, TYPES, MEMBER_COUNT };
 
 /* The description of each member names the actions that take it. */
 static bool read_options(struct exchange *exchange, struct bulk *bulk)
@@ -381,6 +382,7 @@ static bool read_options(struct exchange *exchange, struct bulk *bulk)
 		.signal = values[NAME].given ? values[NAME].text.data : NULL,
 		.signal_key = values[KEY].given ? arena_string(&exchange->arena, values[KEY].text) : NULL,
 		.value = values[VALUE].given ? values[VALUE].text : SLICE(""),
+		.types = types_in_member(&values[TYPES]),
 	};
 	return true;
 }
@@ -413,7 +415,7 @@ const struct route selection_routes[] = {
 		QUERY("action", AS_TEXT, "Only instances to which this bulk action would apply"), CONSISTENCY)},
 	{"POST", "/v1/bulk/{action}", "bulkAction", "Apply an action to one page of the instances that match a filter",
 	 bulk_action, .request = BODY(CONTROL),
-	 .body = "{same_versions?:boolean,from?:integer,force?:boolean,name?:string,key?:any,value?:any}",
+	 .body = "{same_versions?:boolean,from?:integer,force?:boolean,name?:string,key?:any,value?:any,types?:any}",
 	 .response = "BulkPage{done:[{id:integer,fork?:integer,warning?:string}],skipped:[integer],"
 	             "refused:[{id:integer,error:string}],next:string?}",
 	 .parameters = PARAMETERS(PATH("action", AS_TEXT, NULL, .write_help = list_instance_actions), FILTER_PARAMETERS, LIMIT,

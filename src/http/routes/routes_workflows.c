@@ -26,9 +26,12 @@
 	" summary_size FROM (SELECT iif(json_valid(CAST(own.state AS TEXT)), CAST(own.state AS TEXT), '[]') AS"   \
 	" saved FROM pi_checkpoint AS own WHERE own.instance = pi_instance.id AND pi_instance.state = 'failed'))" \
 	" WHERE summary_size > 0)"
+#define TYPES_COLUMNS                           \
+	TYPES_AT("pi_instance.id", "args", "0") \
+	" AS \"?args_types\", " TYPES_AT("pi_instance.id", "result", "0") " AS \"?types\""
 #define INSTANCE_SHAPE                                                                                   \
 	"Instance{id:integer,key:string?,process:string,version:integer,state:" INSTANCE_STATE_SHAPE     \
-	",args:any,result:any,error:string?,"                                                            \
+	",args:any,args_types?:any,result:any,types?:any,error:string?,"                                 \
 	"started_ms:integer,finished_ms:integer?,priority:integer,queue:string?,phase:" PHASE_SHAPE      \
 	"?,due_ms:integer?,"                                                                             \
 	"parent:integer?,labels:{*:string},deadline_ms:integer?,forked_from:integer?,keep_id?:integer?," \
@@ -65,25 +68,37 @@ char *start_key(struct exchange *exchange)
 	return arena_string(&exchange->arena, slice_of(header));
 }
 
-void reply_outcome(struct exchange *exchange, uint64_t id, const char *state, struct slice result, const char *error)
+static void begin_outcome(struct exchange *exchange, uint64_t id, const char *state)
 {
 	json_begin_object(&exchange->json, NULL);
 	json_write_uint(&exchange->json, "id", id);
 	json_write_string(&exchange->json, "state", state);
-	if (result.size != 0)
-		json_write_raw(&exchange->json, "result", result);
-	if (error[0] != '\0')
-		json_write_string(&exchange->json, "error", error);
+}
+
+static void end_outcome(struct exchange *exchange)
+{
 	if (exchange->warning != NULL)
 		json_write_string(&exchange->json, "warning", exchange->warning);
 	json_end_object(&exchange->json);
 	reply_json(exchange);
 }
 
+void reply_without_result(struct exchange *exchange, const char *state)
+{
+	begin_outcome(exchange, exchange->id, state);
+	end_outcome(exchange);
+}
+
 void reply_finished(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
 {
-	reply_outcome(exchange, response->finished->instance, response->finished->state, payload,
-	              response->finished->error);
+	const Clusterd__Wire__Finished *finished = response->finished;
+	begin_outcome(exchange, finished->instance, finished->state);
+	if (payload.size != 0)
+		json_write_raw(&exchange->json, "result", payload);
+	write_types(&exchange->json, "types", finished->types);
+	if (finished->error[0] != '\0')
+		json_write_string(&exchange->json, "error", finished->error);
+	end_outcome(exchange);
 }
 
 void reply_state(struct exchange *exchange, const char *table)
@@ -98,7 +113,7 @@ void reply_state(struct exchange *exchange, const char *table)
 
 static void reply_running(struct exchange *exchange)
 {
-	reply_outcome(exchange, exchange->id, "running", SLICE(""), "");
+	reply_without_result(exchange, "running");
 }
 
 /* The start has succeeded, so the client must learn the id even if the wait fails. */
@@ -140,7 +155,7 @@ static void started(struct exchange *exchange, const Clusterd__Wire__Response *r
 	if (exchange->wait_until > loop_now(exchange->http->loop))
 		await_instance(exchange, reply_finished, reply_running);
 	else if (response->started->final_state[0] != '\0')
-		reply_outcome(exchange, exchange->id, response->started->final_state, SLICE(""), "");
+		reply_without_result(exchange, response->started->final_state);
 	else if (response->started->existed)
 		reply_state(exchange, "pi_instance");
 	else
@@ -151,7 +166,7 @@ static void started(struct exchange *exchange, const Clusterd__Wire__Response *r
 static void split_start(struct exchange *exchange)
 {
 	exchange->native.message.start->wait = false;
-	native_send(&exchange->native, exchange->body, started);
+	native_send(&exchange->native, exchange->native.payload, started);
 }
 
 /* An empty name is most likely an unset variable, and running the instance outside its queue would be harmful. */
@@ -177,6 +192,9 @@ static void start(struct exchange *exchange)
 	if (!check_start_options(exchange))
 		return;
 	Clusterd__Wire__Start *body = native_bind(exchange);
+	struct slice args;
+	if (!envelope_of_args(exchange, &args, &body->args_types))
+		return;
 	msec split_at = msec_earlier(exchange->wait_until, loop_now(exchange->http->loop) + COMBINED_START_MS);
 	body->key = start_key(exchange);
 	exchange->has_scoped_key = auth_is_scoped(exchange) && parameter_find(exchange, "key") == NULL;
@@ -187,9 +205,17 @@ static void start(struct exchange *exchange)
 	body->wait = parameter_number(exchange, "wait") > 0 && !may_warn && !start_has_reuse_options(body);
 	start_attach(&exchange->native.message, body);
 	if (body->wait)
-		native_wait(&exchange->native, exchange->body, started, split_at, split_start);
+		native_wait(&exchange->native, args, started, split_at, split_start);
 	else
-		native_send(&exchange->native, exchange->body, started);
+		native_send(&exchange->native, args, started);
+}
+
+static void send_signal(struct exchange *exchange)
+{
+	Clusterd__Wire__Signal *body = native_bind(exchange);
+	struct slice value;
+	if (envelope_of_value(exchange, &value, &body->types))
+		native_send(&exchange->native, value, reply_payload);
 }
 
 static void signalled(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
@@ -211,6 +237,8 @@ Clusterd__Wire__Start *bind_start_with_signal(struct exchange *exchange, struct 
 	Clusterd__Wire__Start *body = native_bind(exchange);
 	if (value != NULL)
 		body->signal_value = (ProtobufCBinaryData){value->text.size, (uint8_t *)(uintptr_t)value->text.data};
+	body->args_types = types_in_member(parameter_find(exchange, "args_types"));
+	body->signal_types = types_in_member(parameter_find(exchange, "types"));
 	*ret_args = args != NULL ? args->text : SLICE("");
 	return body;
 }
@@ -235,7 +263,7 @@ static const char *instance_columns(struct exchange *exchange)
 	              PARENT_COLUMN,
 	              INSTANCE_OPTION_COLUMNS ", worker_job || '@' || build AS build, refusal AS not_moved, keep_id");
 	if (!parameter_number(exchange, "brief"))
-		buffer_format(&text, ", %s AS \"$failure\"", FAILURE_COLUMN);
+		buffer_format(&text, ", %s AS \"$failure\", %s", FAILURE_COLUMN, TYPES_COLUMNS);
 	const char *columns = arena_string(&exchange->arena, buffer_slice(&text));
 	buffer_finish(&text);
 	return columns;
@@ -246,6 +274,7 @@ static void list_selected(struct exchange *exchange)
 	struct instance_filter *filter = exchange->state;
 	filter->before_id = (uint64_t)parameter_number(exchange, "after");
 	struct query query = filter_query(exchange, filter, instance_columns(exchange));
+	query.reads_types = true;
 	query_reply_list(exchange, &query, "");
 }
 
@@ -260,6 +289,7 @@ static void show_instance(struct exchange *exchange)
 {
 	struct query query = query_begin("SELECT ");
 	buffer_format(&query.sql, "%s FROM pi_instance", instance_columns(exchange));
+	query.reads_types = true;
 	query_filter(exchange, &query, "WHERE id = ?", "id");
 	query_reply_instance(exchange, &query, parameter_text(exchange, "id"));
 }
@@ -420,6 +450,9 @@ static void fork_instance(struct exchange *exchange)
 	      .field = "debounce_ms"), \
 	QUERY("debounce_max", AS_DURATION, "But at most this long after the first; default: ten times `debounce`", \
 	      .field = "debounce_max_ms")
+#define TYPES_MEMBERS \
+	MEMBER("args_types", AS_JSON, "The types of the arguments, as the SDKs send them"), \
+	MEMBER("types", AS_JSON, "The types of the value, as the SDKs send them")
 #define INSTANCE_ROUTE(method, suffix, ...) method, "/v1/instances/{id}" suffix, __VA_ARGS__
 #define CONTROL_ROUTE(value, name, past, node, route, bulk) \
 	{INSTANCE_ROUTE route, .handle = handle_native, .request = BODY(CONTROL), .action = CONTROL_ON_WIRE(value), \
@@ -428,12 +461,13 @@ static void fork_instance(struct exchange *exchange)
 const struct route workflow_routes[] = {
 	{"POST", "/v1/workflows/{name}/start", "startWorkflow", "Start a workflow, and optionally wait for its result", start,
 	 .request = BODY(START), .body = "object",
-	 .response = "Outcome{id:integer,state:" INSTANCE_STATE_SHAPE ",result?:any,error?:string,warning?:string}",
+	 .response = "Outcome{id:integer,state:" INSTANCE_STATE_SHAPE ",result?:any,types?:any,error?:string,warning?:string}",
 	 .parameters = PARAMETERS(
 		PATH("name", AS_TEXT, "The name of the workflow", .field = "process"), WAIT, START_OPTIONS,
-		QUERY("key", AS_TEXT, "The instance's unique key; default: the Idempotency-Key; empty: none"), KEY_OPTIONS)},
+		QUERY("key", AS_TEXT, "The instance's unique key; default: the Idempotency-Key; empty: none"), KEY_OPTIONS,
+		ENVELOPE("`args` and `args_types`"))},
 	{"POST", "/v1/workflows/{name}/starts", "startWorkflows", "Start up to 1,000 instances of a workflow", start_many,
-	 .request = BODY(START_MANY), .body = "[{args?:object,key?:string}]",
+	 .request = BODY(START_MANY), .body = "[{args?:object,args_types?:any,key?:string}]",
 	 .response = "{items:[{id?:integer,warning?:string,error?:string}]}",
 	 .parameters = PARAMETERS(PATH("name", AS_TEXT, "The name of the workflow", .field = "process"), START_OPTIONS, KEY_OPTIONS)},
 	{"POST", "/v1/workflows/{name}/signals/{signal}", "signalWithStart",
@@ -447,7 +481,7 @@ const struct route workflow_routes[] = {
 		QUERY("key", AS_TEXT, "The instance's unique key", .field = "key", .required = true),
 		QUERY("signal_key", AS_TEXT, "The signal's key, as JSON", .field = "signal_key"), START_OPTIONS,
 		MEMBER("args", AS_JSON, "The arguments of a new instance"),
-		MEMBER("value", AS_JSON, "The value of the signal"))},
+		MEMBER("value", AS_JSON, "The value of the signal"), TYPES_MEMBERS)},
 	{"POST", "/v1/workflows/{name}/requests/{request}", "requestWithStart",
 	 "Send a request to the unfinished instance with a key, starting it if there is none", request_with_start,
 	 .request = BODY(START_EXTENDED), .response = REPLY_SHAPE,
@@ -457,7 +491,7 @@ const struct route workflow_routes[] = {
 		QUERY("key", AS_TEXT, "The instance's unique key", .field = "key", .required = true),
 		QUERY("signal_key", AS_TEXT, "The key of the request's signal, as JSON", .field = "signal_key"), START_OPTIONS,
 		MEMBER("args", AS_JSON, "The arguments of a new instance"),
-		MEMBER("value", AS_JSON, "The value of the request"))},
+		MEMBER("value", AS_JSON, "The value of the request"), TYPES_MEMBERS)},
 	{"GET", "/v1/instances", "listInstances", "List instances, newest first", list_instances,
 	 .request = BODY(QUERY), .response = LIST_OF(INSTANCE_SHAPE),
 	 .parameters = PARAMETERS(FILTER_PARAMETERS, BRIEF, PAGE(AS_NUMBER))},
@@ -484,10 +518,10 @@ const struct route workflow_routes[] = {
 	 .request = BODY(READ_LOGS), .response = LOGS_SHAPE,
 	 .parameters = PARAMETERS(INSTANCE, QUERY("ref", AS_NUMBER, "Only this call", .field = "ref"),
 		QUERY("after", AS_TEXT, "The `next` of the previous response", .field = "after"), CONSISTENCY)},
-	{"POST", "/v1/instances/{id}/signals/{name}", "sendSignal", "Send a signal; the body is its value", handle_native,
+	{"POST", "/v1/instances/{id}/signals/{name}", "sendSignal", "Send a signal; the body is its value", send_signal,
 	 .request = BODY(SIGNAL), .body = "any", .response = "{warning?:string}",
 	 .parameters = PARAMETERS(INSTANCE, PATH("name", AS_TEXT, "The name of the signal", .field = "name"),
-		QUERY("key", AS_TEXT, "The signal's key, as JSON", .field = "key"))},
+		QUERY("key", AS_TEXT, "The signal's key, as JSON", .field = "key"), ENVELOPE("`value` and `types`"))},
 	{"POST", "/v1/instances/{id}/cancel", "cancelInstance", "Cancel an instance", handle_native,
 	 .request = BODY(CANCEL), .response = "{warning?:string}", .parameters = PARAMETERS(INSTANCE)},
 	INSTANCE_ACTIONS(CONTROL_ROUTE, SKIP_ROW)

@@ -6,8 +6,9 @@
 #define PHASE_SHAPE "InstancePhase(delayed|queued|cancelling)"
 #define REQUEST_STATE_SHAPE "RequestState(pending|replied|refused|unanswered)"
 #define REQUEST_ERROR_SHAPE "RequestFailure{message:string,type?:string,details?:any}"
-#define REPLY_SHAPE \
-	"Reply{id:integer,instance:integer,state:" REQUEST_STATE_SHAPE ",value?:any,error?:" REQUEST_ERROR_SHAPE "}"
+#define REPLY_SHAPE                                                    \
+	"Reply{id:integer,instance:integer,state:" REQUEST_STATE_SHAPE \
+	",value?:any,types?:any,error?:" REQUEST_ERROR_SHAPE "}"
 #define CALL_STATE_SHAPE "CallState(ready|running|backoff|done|failed|cancelled)"
 #define PROGRESS_SHAPE "CallProgress(waiting|running|done|failed|cancelled)"
 #define JOB_STATE_SHAPE "JobState(pending|running|stopping|completed|failed|stopped)"

@@ -1,6 +1,7 @@
 #include "node/api/access.h"
 
 #include "catalog/tables/remembered_keys.h"
+#include "catalog/tables/value_types.h"
 #include "coordinator/state/instances/start_warning.h"
 #include "base/memory.h"
 #include "node/api/commit_waits.h"
@@ -88,7 +89,7 @@ void respond_text(const struct request *request, struct slice text)
 }
 
 void respond_finished(struct node *node, const struct waiter *waiter, uint64_t instance, const char *state,
-                      struct slice result, struct slice error)
+                      struct slice result, bool may_have_types, struct slice error)
 {
 	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
 	Clusterd__Wire__Finished body = CLUSTERD__WIRE__FINISHED__INIT;
@@ -98,9 +99,14 @@ void respond_finished(struct node *node, const struct waiter *waiter, uint64_t i
 	body.state = (char *)(uintptr_t)state;
 	body.other_arguments = waiter->kind == WAIT_FINISHED && waiter->more == AWAITED_OTHER_ARGUMENTS;
 	body.error = (char *)(uintptr_t)buffer_string(&text);
+	struct buffer types = BUFFER_EMPTY;
+	if (may_have_types && result.size != 0) /* The next write reports a failure of the catalog. */
+		catalog_types_read(node->catalog, (struct value_place){instance, VALUE_RESULT, 0}, &types);
+	body.types = to_bytes(buffer_slice(&types));
 	response.body_case = CLUSTERD__WIRE__RESPONSE__BODY_FINISHED;
 	response.finished = &body;
 	node_respond(node, waiter->connection, waiter->stream, &response, result);
+	buffer_finish(&types);
 	buffer_finish(&text);
 }
 
@@ -153,7 +159,7 @@ void request_await(const struct request *request, uint64_t id, enum awaited_form
 		struct buffer state = BUFFER_EMPTY;
 		buffer_append_slice(&state, row.state);
 		respond_finished(node, &self, id, buffer_string(&state),
-		                 row.result.data != NULL ? row.result : SLICE(""),
+		                 row.result.data != NULL ? row.result : SLICE(""), true,
 		                 row.error.data != NULL ? row.error : SLICE(""));
 		buffer_finish(&state);
 	}
@@ -260,7 +266,7 @@ void deliver_finished(struct node *node, const struct effect *effect)
 			return;
 		node->api->after_commit = waiter.more == AWAITED_SETTLED;
 		respond_finished(node, &waiter, effect->instance, effect->state, optional(effect->result),
-		                 optional(effect->error));
+		                 effect->may_have_types, optional(effect->error));
 		node->api->after_commit = false;
 	}
 	while (waiters_take(node->waiters, WAIT_GROWN, effect->instance, 0, &waiter))

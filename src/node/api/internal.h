@@ -67,7 +67,7 @@ void respond_error_like(struct node *node, uint64_t connection, uint32_t stream,
 struct text *answer_text_with_warnings(const struct answer *answer, bool is_object, struct slice warnings);
 void respond_answer(struct node *node, const struct waiter *waiter, const struct answer *answer);
 void respond_finished(struct node *node, const struct waiter *waiter, uint64_t instance, const char *state,
-                      struct slice result, struct slice error);
+                      struct slice result, bool may_have_types, struct slice error);
 void respond_grown(struct node *node, const struct waiter *waiter, uint64_t instance, uint64_t seq, bool finished);
 
 /* availability.c */

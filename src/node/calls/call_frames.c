@@ -37,6 +37,7 @@ void frames_send_order(struct node *node, uint64_t member, const struct call_ord
 	message.normal_words = order->words == WORDS_NORMAL;
 	if (order->traceparent.size != 0)
 		message.traceparent = (char *)(uintptr_t)order->traceparent.data;
+	message.args_types = to_bytes(order->args_types);
 	message.urgent = order->urgent;
 	message.keep_failed = order->keep_failed;
 	message.attempts_left = order->attempts_left;
@@ -302,6 +303,7 @@ static void take_order(struct node *node, uint64_t member, const Clusterd__Wire_
 		.args = args,
 		.words = message->normal_words ? WORDS_NORMAL : WORDS_AS_WRITTEN,
 		.traceparent = slice_of(message->traceparent),
+		.args_types = to_slice(message->args_types),
 		.started_ms = (msec)message->started_ms,
 		.urgent = message->urgent,
 		.keep_failed = message->keep_failed != 0,

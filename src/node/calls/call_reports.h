@@ -19,6 +19,7 @@ struct call_order {
 	uint64_t heartbeat_ms;
 	const struct definition *definition; /* NULL: to be found by name and version */
 	struct text *args;
+	struct slice args_types; /* as in an Assignment */
 	enum word_form words;
 	struct slice traceparent; /* of the instance, with a NUL behind it; empty: none */
 	msec started_ms;          /* of the instance */

@@ -6,6 +6,8 @@
 #include "catalog/tables/control.h"
 #include "coordinator/state/instances/call_limits.h"
 #include "coordinator/state/instances/requests.h"
+#include "coordinator/state/instances/types.h"
+#include "records/value_types.h"
 #include "coordinator/state/jobs/jobs.h"
 #include "coordinator/limit_value.h"
 
@@ -267,6 +269,16 @@ void node_calls_recorded(struct node *node, const Log__Entry *command)
 	}
 }
 
+/* A step of a function or a task always gets this member, which tells it that its result may have types too. */
+static struct slice args_types_of(struct node *node, const struct call *call, struct buffer *types)
+{
+	if (call->process->duty != DUTY_CALL || !call->owner->workflow->declared ||
+	    machine_version(node->machine) < FEATURE_VALUE_TYPES)
+		return SLICE("");
+	types_read(node->machine, call->owner, VALUE_ARGS, call->ref, types); /* A failure recurs in the next write. */
+	return types->size != 0 ? buffer_slice(types) : SLICE("null");
+}
+
 static void hand_out(struct node *node, const struct assignment *assignment)
 {
 	const struct call *call = machine_call(node->machine, assignment->call.instance, assignment->call.ref);
@@ -293,7 +305,9 @@ static void hand_out(struct node *node, const struct assignment *assignment)
 		.urgent = !is_trial && call_is_of_notice(call),
 		.keep_failed = process->settings.exec_count != 0 && !is_trial && running_keeps_failed(node->machine, call->owner),
 	};
+	struct buffer types = BUFFER_EMPTY;
 	if (!is_trial && !ref_is_activation(call->ref) && spot->place != 0) {
+		order.args_types = args_types_of(node, call, &types);
 		order.attempts_left = (uint64_t)call_retries_left(call) + 1;
 		order.crashes = call->crashes;
 		order.no_function = !definition_is_function(call->owner->workflow);
@@ -313,6 +327,7 @@ static void hand_out(struct node *node, const struct assignment *assignment)
 		result_room_note(node, text_slice(order.args).size);
 	text_release(order.args);
 	buffer_finish(&secrets);
+	buffer_finish(&types);
 }
 
 static bool may_dispatch(const struct node *node)
@@ -395,11 +410,12 @@ void node_calls_fail(struct node *node, struct call_id call, enum failure_cause 
 /* Why metadata cannot be taken; NULL: it can. */
 static const char *metadata_fault(struct slice metadata)
 {
-	if (metadata.size > METADATA_MAX)
-		return "its metadata is larger than 4096 bytes";
 	if (json_check(metadata, NULL) != 0 || json_kind(json_trim(metadata)) != JSON_OBJECT)
 		return "its metadata is not a JSON object";
-	return NULL;
+	size_t types = value_types_in(metadata).size;
+	if (types > VALUE_TYPES_MAX)
+		return "the types of its result are larger than 2 MiB";
+	return metadata.size - types > METADATA_MAX ? "its metadata is larger than 4096 bytes" : NULL;
 }
 
 static void take_output(struct node *node, const struct call *call, const struct call_result *result)

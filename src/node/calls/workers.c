@@ -172,6 +172,7 @@ void worker_send_order(struct node *node, const struct worker *worker, const str
 	message.started_ms = (uint64_t)order->started_ms;
 	message.attempts_left = order->attempts_left;
 	message.crashes = order->crashes;
+	message.args_types = to_bytes(order->args_types);
 	message.no_function = order->no_function;
 	message.lineage = (char *)(uintptr_t)node_lineage(node);
 	if (node->failed)

@@ -4,6 +4,7 @@
 
 #include "base/json_reader.h"
 #include "base/utf8.h"
+#include "records/value_types.h"
 #include "records/version.h"
 #include "workflow/code/members.h"
 
@@ -25,7 +26,7 @@ enum {
 	RETRIES, BACKOFF, BACKOFF_MAX, STARTED, ERROR, TYPE, TRACEBACK, RETRY, TIMED_OUT, SETTLED, COMPENSATED,
 	DETAILS, CAUSED_BY, CLEANUP, INSTANCE_KEY, WORKFLOW, REDELIVER, TRACEPARENT, REQUEST,
 	INTERRUPTIBLE, CONCURRENCY, RATE, LIMIT_BY, LABELS, DEADLINE, DRAWS, NAMES, JITTER, RETRY_AFTER,
-	VALUE_TYPE, KEPT, DROPPED, ACCEPTS, FAILURES, HANDLERS, UNREAD, CAUGHT, MEMBERS
+	VALUE_TYPE, KEPT, DROPPED, ACCEPTS, FAILURES, HANDLERS, UNREAD, CAUGHT, TYPES, ARGS_TYPES, MEMBERS
 };
 
 static const char *const member_names[MEMBERS + 1] = {
@@ -35,7 +36,7 @@ static const char *const member_names[MEMBERS + 1] = {
 	"instance_key", "workflow", "redeliver", "traceparent", "request",
 	"interruptible", "concurrency", "rate", "limit_by", "labels", "deadline_ms", "draws", "names",
 	"jitter", "retry_after_ms", "value_type", "kept", "dropped", "accepts", "failures", "handlers", "unread",
-	"caught", NULL,
+	"caught", "types", "args_types", NULL,
 };
 
 #define HAS(member) (UINT64_C(1) << (member))
@@ -159,6 +160,10 @@ static int check_shape(uint64_t version, enum code_op op, const struct slice *va
 	}
 	if (op == CODE_CANCEL && version >= FEATURE_SETTLED_ENDS)
 		allowed |= HAS(DROPPED);
+	if ((allowed & HAS(ARGS)) != 0)
+		allowed |= HAS(ARGS_TYPES);
+	if ((allowed & (HAS(VALUE) | HAS(OUTPUT))) != 0 && op != CODE_PUBLISH && op != CODE_LABEL)
+		allowed |= HAS(TYPES);
 	if (op < CODE_CHANGED)
 		allowed |= HAS(DRAWS);
 	if (op == CODE_SEND && version < FEATURE_REQUESTS)
@@ -303,6 +308,12 @@ static int read_values(const struct slice *values, struct code_command *command,
 		command->labels = values[LABELS];
 	if (member_given(values[ACCEPTS]))
 		command->accepts = values[ACCEPTS];
+	if (member_given(values[TYPES]))
+		command->types = values[TYPES];
+	if (member_given(values[ARGS_TYPES]))
+		command->args_types = values[ARGS_TYPES];
+	if (value_types_check(command->types, error) != 0 || value_types_check(command->args_types, error) != 0)
+		return error->code;
 	int code = read_refs("failures", values[FAILURES], &command->failures, error);
 	if (code == 0)
 		code = read_refs("unread", values[UNREAD], &command->unread, error);

@@ -65,6 +65,7 @@ struct code_command {
 	struct slice name;  /* plain text */
 	struct slice value; /* JSON: `args`, `value` or `output`. A run that has not succeeded has no data here. */
 	struct slice key;   /* JSON for a signal, or its `names` if `name` is empty; plain text for a child */
+	struct slice types, args_types; /* JSON, of the members `value` or `output`, and `args`; empty: none */
 	struct slice queue;
 	struct slice labels; /* of a child, as JSON that has not been checked; empty: none */
 	msec deadline;       /* of a child; 0: none */

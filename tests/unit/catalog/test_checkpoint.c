@@ -251,6 +251,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO abandoned_child VALUES ('p', 1, 1, 1)",
 		"INSERT INTO unhandled_signal VALUES ('p', 1, 1, 1)",
 		"INSERT INTO host_path VALUES ('j', 0, '/p', 'n', 's')",
+		"INSERT INTO value_types VALUES (1, 'args', 0, '{}')",
 		"INSERT INTO unpublished_event (seq, finished_ms, instance, time_ms, kind) VALUES (1, 1, 1, 1, 'start')",
 		"INSERT INTO remembered_key VALUES (1, 'k', 'W', 'completed', 1, 1)",
 		"INSERT INTO early_expiry VALUES ('p', 1)",

@@ -155,9 +155,8 @@ int code_begin(struct machine *machine, struct running *running)
 	state->is.start_seq = FIRST_START_SEQ;
 	state->is.start_ms = (uint64_t)machine->now;
 	state->is.held = running->paused && machine->version >= FEATURE_MESSAGE_ORDER;
-	if (running->workflow->step == NULL)
-		journal_start(state, text_slice(running->args));
-	return code_continue(machine, running);
+	int code = running->workflow->step == NULL ? journal_start(machine, state, text_slice(running->args), 0) : 0;
+	return code != 0 ? code : code_continue(machine, running);
 }
 
 void code_unpaused(struct machine *machine, struct running *running)
@@ -513,13 +512,15 @@ static int restart(struct machine *machine, struct running *running, const struc
 	state->is.start_seq = machine->history_seq;
 	state->is.start_ms = (uint64_t)machine->now;
 	state->token[0] = '\0';
-	journal_start(state, command->value);
-	return code;
+	if (code == 0)
+		code = types_put(machine, running, VALUE_ARGS, call->ref, command->args_types);
+	return code != 0 ? code : journal_start(machine, state, command->value, call->ref);
 }
 
 static int apply_other(struct machine *machine, struct running *running, const struct code_command *command)
 {
 	struct error why;
+	int code;
 	switch (command->op) {
 	case CODE_CANCEL:
 		return command->dropped ? child_drop(machine, running, command->ref)
@@ -537,6 +538,8 @@ static int apply_other(struct machine *machine, struct running *running, const s
 	case CODE_RETURN:
 		if (value_check_size(machine, "the result", command->value, &why) != 0)
 			return fail_by_limit(machine, running, &why);
+		if ((code = types_put(machine, running, VALUE_RESULT, 0, command->types)) != 0)
+			return code;
 		return running_finish(machine, running, "completed", "result", text_create(command->value), NULL);
 	case CODE_FAIL:
 		return code_fail(machine, running, command);

@@ -201,6 +201,7 @@ static int start_child(struct machine *machine, struct call *call, const struct 
 	struct error why;
 	struct instance_origin origin = {
 		.key = command->key,
+		.args_types = command->args_types,
 		.traceparent = operation_traceparent(machine, call, command),
 		.queue = command->queue,
 		.labels = command->labels,
@@ -493,7 +494,8 @@ static int settle_ended(struct machine *machine, const struct code_news *news, s
 	if (code != 0 || current.child != news->link.child) /* A retry has replaced that child. */
 		return code_catalog_error(machine, code, error);
 	if (news->result != NULL)
-		code = code_call_returned(machine, call, text_hold(news->result), SLICE(""));
+		code = journal_pass_on(machine, call, text_hold(news->result),
+		                       (struct value_place){news->link.child, VALUE_RESULT, 0});
 	else
 		code = child_failed(machine, call, news);
 	return code_catalog_error(machine, code != 0 ? code : code_continue(machine, parent), error);

@@ -23,6 +23,7 @@
 
 #include "coordinator/state/functions/code_hooks.h"
 #include "coordinator/state/instances/internal.h"
+#include "coordinator/state/instances/types.h"
 #include "workflow/code/answer.h"
 
 #define JOURNAL_OPERATIONS_MAX 100000
@@ -197,7 +198,10 @@ int operation_begin_in_scope(struct machine *machine, struct call *call, const s
 bool operation_was_denied(const struct machine *machine, const struct catalog_call *row);
 
 /* code_journal.c */
-void journal_start(struct code_state *state, struct slice args);
+/* `ref` is that of the restart which has these arguments, or else 0. */
+int journal_start(struct machine *machine, struct code_state *state, struct slice args, uint32_t ref);
+/* Closes a call with a value that already has its place elsewhere. */
+int journal_pass_on(struct machine *machine, struct call *call, struct text *take_value, struct value_place from);
 /* Closes a run with the output in its command. */
 int journal_output(struct machine *machine, struct call *run, const struct code_command *command);
 /* Closes a wait with the signal at `seq`. */

@@ -11,6 +11,7 @@
 #include "coordinator/state/instances/requests.h"
 #include "coordinator/state/cluster/file_owners.h"
 #include "records/unknown_id.h"
+#include "records/value_types.h"
 
 #include <inttypes.h>
 
@@ -28,7 +29,8 @@ static void entry_begin(struct json_writer *json, uint64_t seq, msec time, const
 	json_write_string(json, "type", type);
 }
 
-static void write_start(struct json_writer *json, uint64_t id, const struct code_numbers *numbers, struct slice args)
+static void write_start(struct json_writer *json, uint64_t id, const struct code_numbers *numbers, struct slice args,
+                        struct slice types)
 {
 	struct buffer seed = BUFFER_EMPTY;
 	buffer_append_decimal(&seed, (int64_t)(numbers->seed_instance != 0 ? numbers->seed_instance : id));
@@ -38,6 +40,8 @@ static void write_start(struct json_writer *json, uint64_t id, const struct code
 	buffer_append_decimal(&seed, (int64_t)numbers->start_ms);
 	entry_begin(json, numbers->start_seq, (msec)numbers->start_ms, "start");
 	json_write_raw(json, "args", args);
+	if (types.size != 0)
+		json_write_raw(json, "args_types", types);
 	json_write_uint(json, "first_ref", numbers->first_ref);
 	json_write_slice(json, "seed", buffer_slice(&seed));
 	json_end_object(json);
@@ -54,7 +58,7 @@ static void copy_member(struct json_writer *json, struct slice object, const cha
 /* Without a reference it is the cancellation. `detail` is that of the event, and may be empty for all but a signal.
  * `value` is empty for an output that the worker has kept. */
 static void write_outcome(struct json_writer *json, uint64_t seq, msec time, uint32_t ref, bool failed,
-                          struct slice value, struct slice detail)
+                          struct slice value, struct slice types, struct slice detail)
 {
 	entry_begin(json, seq, time, ref == 0 ? "cancel" : failed ? "failure" : "result");
 	if (ref != 0) {
@@ -63,6 +67,8 @@ static void write_outcome(struct json_writer *json, uint64_t seq, msec time, uin
 			json_write_raw(json, failed ? "error" : "value", value);
 		else
 			json_write_bool(json, "kept", true);
+		if (types.size != 0 && !failed)
+			json_write_raw(json, "types", types);
 	} else {
 		copy_member(json, detail, "interrupted");
 		copy_member(json, detail, "since");
@@ -78,18 +84,23 @@ static void write_outcome(struct json_writer *json, uint64_t seq, msec time, uin
 
 /* --- recording --- */
 
-void journal_start(struct code_state *state, struct slice args)
+int journal_start(struct machine *machine, struct code_state *state, struct slice args, uint32_t ref)
 {
+	struct buffer types = BUFFER_EMPTY;
+	int code = types_read(machine, state->owner, VALUE_ARGS, ref, &types);
 	buffer_clear(&state->inbox);
 	state->inbox_sent = 0;
 	state->inbox_whole = true;
 	state->is.latest = state->is.start_seq;
-	write_start(&(struct json_writer){.out = &state->inbox}, state->owner->id, &state->is, args);
+	write_start(&(struct json_writer){.out = &state->inbox}, state->owner->id, &state->is, args,
+	            buffer_slice(&types));
+	buffer_finish(&types);
+	return code;
 }
 
 /* `detail` is an open object in the machine's scratch buffer. */
 static int record_value(struct machine *machine, struct code_state *state, const char *event, const struct call *call,
-                        struct json_writer *detail, bool is_kept)
+                        struct json_writer *detail, bool is_kept, struct slice types)
 {
 	uint32_t ref = call != NULL ? call->ref : 0;
 	json_write_int(detail, "now", machine->now);
@@ -98,20 +109,23 @@ static int record_value(struct machine *machine, struct code_state *state, const
 	int code = history(machine, state->owner->id, event, ref, buffer_slice(detail->out));
 	state->is.latest = machine->history_seq;
 	code_dirty(machine, state);
-	if (state->inbox.size != 0 && state->inbox.size + value.size > INBOX_MAX)
+	if (code == 0 && call != NULL)
+		code = types_put(machine, state->owner, VALUE_RESULT, ref, types);
+	if (state->inbox.size != 0 && state->inbox.size + value.size + types.size > INBOX_MAX)
 		state->inbox_whole = false;
 	if (state->inbox_whole)
-		write_outcome(
-			&(struct json_writer){.out = &state->inbox, .comma = state->inbox.size != 0},
-			machine->history_seq, machine->now, ref, call != NULL && call->state == CALL_FAILED, value,
-			call == NULL || call->kind == INSTANCE_CALL_SIGNAL ? buffer_slice(detail->out) : SLICE(""));
+		write_outcome(&(struct json_writer){.out = &state->inbox, .comma = state->inbox.size != 0},
+		              machine->history_seq, machine->now, ref, call != NULL && call->state == CALL_FAILED,
+		              value, types,
+		              call == NULL || call->kind == INSTANCE_CALL_SIGNAL ? buffer_slice(detail->out)
+		                                                                 : SLICE(""));
 	return code;
 }
 
 static int record(struct machine *machine, struct code_state *state, const char *event, const struct call *call,
                   struct json_writer *detail)
 {
-	return record_value(machine, state, event, call, detail, false);
+	return record_value(machine, state, event, call, detail, false, SLICE(""));
 }
 
 static struct json_writer begin_detail(struct machine *machine)
@@ -132,7 +146,7 @@ static void close_call(struct machine *machine, struct call *call, enum call_sta
 }
 
 static int record_result(struct machine *machine, struct call *call, struct text *take_result, struct slice metadata,
-                         bool is_kept)
+                         bool is_kept, struct slice types)
 {
 	close_call(machine, call, CALL_DONE, take_result);
 	int code = files_give(machine, call->owner->id, call->owner->workflow->name, text_slice(call->result));
@@ -142,18 +156,29 @@ static int record_result(struct machine *machine, struct call *call, struct text
 	json_write_uint(&detail, "step", call->step);
 	if (metadata.size != 0)
 		json_write_raw(&detail, "metadata", metadata);
-	return record_value(machine, call->owner->code, "return", call, &detail, is_kept);
+	return record_value(machine, call->owner->code, "return", call, &detail, is_kept, types);
 }
 
+/* A step sends the types of its result as its only metadata. */
 int code_call_returned(struct machine *machine, struct call *call, struct text *take_result, struct slice metadata)
 {
-	return record_result(machine, call, take_result, metadata, false);
+	struct slice types = machine->version >= FEATURE_VALUE_TYPES ? value_types_in(metadata) : SLICE("");
+	return record_result(machine, call, take_result, types.size != 0 ? SLICE("") : metadata, false, types);
+}
+
+int journal_pass_on(struct machine *machine, struct call *call, struct text *take_value, struct value_place from)
+{
+	struct buffer types = BUFFER_EMPTY;
+	int code = catalog_types_read(machine->catalog, from, &types);
+	int recorded = record_result(machine, call, take_value, SLICE(""), false, buffer_slice(&types));
+	buffer_finish(&types);
+	return code != 0 ? code : recorded;
 }
 
 /* Only the worker with the token of this answer uses the inbox. Any other worker reads the journal, which has the output. */
 int journal_output(struct machine *machine, struct call *run, const struct code_command *command)
 {
-	return record_result(machine, run, text_create(command->value), SLICE(""), command->kept);
+	return record_result(machine, run, text_create(command->value), SLICE(""), command->kept, command->types);
 }
 
 int journal_signal(struct machine *machine, struct call *wait, struct slice name, uint64_t seq, struct text *take_value)
@@ -165,8 +190,16 @@ int journal_signal(struct machine *machine, struct call *wait, struct slice name
 		json_write_slice(&detail, "name", name);
 	if (seq < wait->owner->code->is.moved_seq) /* It was sent to another build, so this one must not drop it. */
 		json_write_bool(&detail, "strict", true);
-	int code = signal_received(machine, wait->owner, seq, &detail);
-	return code != 0 ? code : record(machine, wait->owner->code, "return", wait, &detail);
+	struct buffer types = BUFFER_EMPTY;
+	int code = types_read(machine, wait->owner, VALUE_SIGNAL, seq, &types);
+	if (code == 0 && types.size != 0)
+		code = types_put(machine, wait->owner, VALUE_SIGNAL, seq, SLICE(""));
+	if (code == 0)
+		code = signal_received(machine, wait->owner, seq, &detail);
+	if (code == 0)
+		code = record_value(machine, wait->owner->code, "return", wait, &detail, false, buffer_slice(&types));
+	buffer_finish(&types);
+	return code;
 }
 
 /* Undoes code_error_print. */
@@ -262,7 +295,18 @@ struct page {
 	uint64_t next;
 	bool more;
 	bool for_trial;
+	struct catalog *typed; /* NULL: the instance has no types */
+	struct buffer types;
+	int code;
 };
+
+static struct slice types_of(struct page *page, enum value_kind kind, uint32_t ref)
+{
+	buffer_clear(&page->types);
+	if (page->typed != NULL && page->code == 0)
+		page->code = catalog_types_read(page->typed, (struct value_place){page->id, kind, ref}, &page->types);
+	return buffer_slice(&page->types);
+}
 
 static msec recorded_time(const struct catalog_journal_row *row)
 {
@@ -301,7 +345,7 @@ static bool add_row(void *context, const struct catalog_journal_row *row)
 	page->count++;
 	page->next = row->seq;
 	if (slice_is(row->event, "restarted")) {
-		write_start(&page->json, page->id, &page->numbers, row->value);
+		write_start(&page->json, page->id, &page->numbers, row->value, types_of(page, VALUE_ARGS, row->ref));
 	} else if (slice_is(row->event, "call") &&
 	           is_superseded) { /* A replay skips a `changed` that it does not ask for. */
 		entry_begin(&page->json, row->seq, row->time_ms, "operation");
@@ -316,6 +360,8 @@ static bool add_row(void *context, const struct catalog_journal_row *row)
 		json_write_slice(&page->json, "name", row->name);
 		if (cancelled && row->step != 0)
 			json_write_bool(&page->json, "cancelled", true);
+		if (slice_is(row->kind, "signal") && row->detail.size != 0)
+			copy_member(&page->json, row->detail, "accepts");
 		if (page->for_trial) {
 			copy_member(&page->json, row->detail, "draws");
 			write_given(&page->json, row);
@@ -323,7 +369,8 @@ static bool add_row(void *context, const struct catalog_journal_row *row)
 		json_end_object(&page->json);
 	} else if (!cancelled && !is_superseded) { /* A cancelled wait has given its signal back. */
 		write_outcome(&page->json, row->seq, recorded_time(row), row->ref, slice_is(row->event, "call_failed"),
-		              row->value, row->ref == 0 || slice_is(row->kind, "signal") ? row->detail : SLICE(""));
+		              row->value, row->ref != 0 ? types_of(page, VALUE_RESULT, row->ref) : SLICE(""),
+		              row->ref == 0 || slice_is(row->kind, "signal") ? row->detail : SLICE(""));
 	}
 	return true;
 }
@@ -362,10 +409,13 @@ static int read_page(struct machine *machine, uint64_t id, uint64_t after, bool 
 	int code = find_journal(machine, &page, &row, error);
 	if (code != 0)
 		return code;
+	if ((code = catalog_has_types(machine->catalog, id)) < 0)
+		return code_catalog_error(machine, code, error);
+	page.typed = code == 1 ? machine->catalog : NULL;
 	json_begin_object(&page.json, NULL);
 	json_begin_array(&page.json, "entries");
 	if (after < page.numbers.start_seq && page.numbers.start_seq == FIRST_START_SEQ) {
-		write_start(&page.json, id, &page.numbers, row.args);
+		write_start(&page.json, id, &page.numbers, row.args, types_of(&page, VALUE_ARGS, 0));
 		page.next = FIRST_START_SEQ;
 	} else if (after < page.numbers.start_seq) {
 		page.next = page.numbers.start_seq - 1;
@@ -376,7 +426,8 @@ static int read_page(struct machine *machine, uint64_t id, uint64_t after, bool 
 	json_write_bool(&page.json, "more", page.more);
 	json_write_uint(&page.json, "answered", page.numbers.answered);
 	json_end_object(&page.json);
-	return code_catalog_error(machine, code, error);
+	buffer_finish(&page.types);
+	return code_catalog_error(machine, code != 0 ? code : page.code, error);
 }
 
 int machine_read_journal(struct machine *machine, uint64_t id, uint64_t after, struct buffer *out, struct error *error)

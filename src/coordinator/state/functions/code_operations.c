@@ -288,6 +288,8 @@ int operation_open(struct machine *machine, struct running *running, const struc
 	*ret_call = operation_create(machine, running, command->ref, command->op, command->name);
 	(*ret_call)->cleanup = command->cleanup;
 	(*ret_call)->takes_any_type = command->accepts.size == 0;
+	if (code == 0 && command->op == CODE_CALL)
+		code = types_put(machine, running, VALUE_ARGS, command->ref, command->args_types);
 	buffer_clear(detail.out);
 	json_begin_object(&detail, NULL);
 	json_write_slice(&detail, "process", command->name);

@@ -46,7 +46,8 @@ static int send_to_instance(struct machine *machine, const struct call *call, co
 	if (why.code == 0 && code == 0) {
 		Log__Entry signal = ENTRY_SIGNAL(.instance = id, .name = to_bytes(command->name),
 		                                 .key = to_bytes(buffer_slice(&key)),
-		                                 .value = to_bytes(buffer_slice(&value)));
+		                                 .value = to_bytes(buffer_slice(&value)),
+		                                 .types = to_bytes(command->types));
 		code = apply_signal(machine, &signal, address(machine, call, command, &signal), ret_answer, error);
 	}
 	buffer_finish(&key);
@@ -72,7 +73,8 @@ static int send_with_start(struct machine *machine, const struct call *call, con
 		                   .key = to_bytes(command->instance_key), .args = to_bytes(buffer_slice(&args)),
 		                   .priority = call->owner->priority, .reuse_key = true,
 		                   .signal = to_bytes(command->name), .signal_key = to_bytes(command->key),
-		                   .signal_value = to_bytes(command->value)),
+		                   .signal_value = to_bytes(command->value), .signal_types = to_bytes(command->types),
+		                   .args_types = to_bytes(command->args_types)),
 			.started_by = to_bytes(started_by_slice(call->owner->started_by)));
 		code = apply_start(machine, &start, address(machine, call, command, &start), ret_answer, error);
 	}
@@ -121,7 +123,9 @@ static int record_reply(struct machine *machine, struct call *call, const struct
 	struct slice quoted;
 	int code = call->due_ms != 0 ? catalog_timer_delete(machine->catalog, call->due_ms, row->asker, call->ref) : 0;
 	if (code != 0 || row->state == REQUEST_REPLIED)
-		return code != 0 ? code : code_call_returned(machine, call, text_create(row->reply), SLICE(""));
+		return code != 0 ? code
+		                 : journal_pass_on(machine, call, text_create(row->reply),
+		                                   (struct value_place){row->instance, VALUE_REPLY, row->id});
 	if (json_member(row->reply, SLICE("message"), &quoted))
 		json_unquote(&message, quoted);
 	code = code_call_failed(machine, call, request_state_names[row->state], slice_of(buffer_string(&message)),

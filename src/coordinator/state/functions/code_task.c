@@ -13,6 +13,9 @@ static int begin(struct machine *machine, struct running *running)
 	running->code->is.next_ref++;
 	code_dirty(machine, running->code);
 	int code = operation_open(machine, running, &command, &call);
+	if (code == 0)
+		code = types_copy(machine, (struct value_place){running->id, VALUE_ARGS, 0}, running, VALUE_ARGS,
+		                  TASK_REF);
 	call->process = running->workflow->step;
 	call->args = text_hold(running->args);
 	return code != 0 ? code : call_ready(machine, call);
@@ -21,8 +24,12 @@ static int begin(struct machine *machine, struct running *running)
 /* `outcome` is the result, or the failure as code_call_failed has recorded it. */
 static int end(struct machine *machine, struct running *running, bool failed, struct slice outcome, struct arena *arena)
 {
-	if (!failed)
-		return running_finish(machine, running, "completed", "result", text_create(outcome), NULL);
+	if (!failed) {
+		int code = types_copy(machine, (struct value_place){running->id, VALUE_RESULT, TASK_REF}, running,
+		                      VALUE_RESULT, 0);
+		return code != 0 ? code
+		                 : running_finish(machine, running, "completed", "result", text_create(outcome), NULL);
+	}
 	struct code_command command = {.op = CODE_FAIL};
 	command.error.message = slice_of(json_keep(arena, json_get(outcome, "message")));
 	command.error.type = slice_of(json_keep(arena, json_get(outcome, "type")));

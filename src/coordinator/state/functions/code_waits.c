@@ -54,6 +54,9 @@ static int requeue(struct machine *machine, struct running *running, const struc
 	int code = catalog_signal_push(machine->catalog, running->id, name, key, row->attempt, row->result);
 	buffer_finish(&own);
 	running->has_no_signals = false;
+	if (code == 0)
+		code = types_copy(machine, (struct value_place){running->id, VALUE_RESULT, row->ref}, running,
+		                  VALUE_SIGNAL, row->attempt);
 	return code != 0 ? code : signal_given_back(machine, running, row->attempt);
 }
 

@@ -265,6 +265,7 @@ int running_finish(struct machine *machine, struct running *running, const char 
 	effect->workflow = running->workflow;
 	effect->elapsed = machine->now - running->started_ms;
 	effect->result = take_result;
+	effect->may_have_types = !running->has_no_types && running->workflow->declared;
 	effect->error = take_error;
 	if (code == 0 && !running->has_no_keys && slice_is(row.state, "completed"))
 		code = release_files_on_completion(machine, running->id);

@@ -14,6 +14,7 @@
 #include "coordinator/state/cluster/file_owners.h"
 #include "coordinator/state/instances/instance_keys.h"
 #include "coordinator/state/instances/starts.h"
+#include "coordinator/state/instances/types.h"
 #include "records/unknown_id.h"
 
 #include <assert.h>
@@ -309,6 +310,8 @@ static int insert(struct fork *fork, struct slice args, struct running **ret_run
 	if (code == 0)
 		code = instance_insert(machine, &origin, ret_running);
 	buffer_finish(&labels);
+	if (code == 0)
+		code = types_copy(machine, (struct value_place){old->id, VALUE_ARGS, 0}, *ret_running, VALUE_ARGS, 0);
 	if (code == 0)
 		code = catalog_fork_put(machine->catalog, (*ret_running)->id, old->id);
 	if (code == 0)

@@ -168,6 +168,9 @@ int fork_copy_function(struct fork *fork, struct running *running)
 	for (uint32_t ref = fork->first; ref < fork->from && code == 0; ref++) {
 		const struct fork_call *call = fork_call(fork, ref);
 		code = fork_write_call(fork, running, call->row, call->reused);
+		for (enum value_kind kind = VALUE_ARGS; kind <= VALUE_RESULT && code == 0; kind++)
+			code = types_copy(machine, (struct value_place){fork->origin.id, kind, ref}, running, kind,
+			                  ref);
 		if (code == 0 && slice_is(call->row.kind, "child"))
 			code = copy_link(fork, running, call);
 	}

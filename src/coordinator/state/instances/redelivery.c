@@ -63,6 +63,10 @@ void redelivery_describe(struct signal_source source, bool is_default, struct bu
 	if (is_default && source.began)
 		json_write_bool(&json, "began", true);
 	json_write_raw(&json, "args", to_slice(start->start->args));
+	if (start->start->args_types.len != 0)
+		json_write_raw(&json, "args_types", to_slice(start->start->args_types));
+	if (start->start->signal_types.len != 0)
+		json_write_raw(&json, "signal_types", to_slice(start->start->signal_types));
 	json_end_object(&json);
 }
 
@@ -105,7 +109,9 @@ static Log__Start start_of(struct arena *arena, const struct catalog_request *ro
 	                 .signal = to_bytes(row->name), .signal_key = to_bytes(row->key),
 	                 .signal_value = to_bytes(value), .labels = to_bytes(member_of(row->start, "labels")),
 	                 .reuse = to_bytes(member_of(row->start, "reuse")),
-	                 .args = to_bytes(member_of(row->start, "args")));
+	                 .args = to_bytes(member_of(row->start, "args")),
+	                 .args_types = to_bytes(member_of(row->start, "args_types")),
+	                 .signal_types = to_bytes(member_of(row->start, "signal_types")));
 }
 
 static int give_up(struct machine *machine, struct catalog_request *row, struct slice value, struct slice reason)

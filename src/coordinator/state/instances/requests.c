@@ -18,6 +18,7 @@
 #include "base/traceparent.h"
 #include "catalog/tables/replay.h"
 #include "coordinator/state/functions/code_internal.h"
+#include "coordinator/state/instances/types.h"
 #include "coordinator/state/instances/unhandled.h"
 
 #include <assert.h>
@@ -103,7 +104,7 @@ static int insert_row(struct machine *machine, struct running *running, const Lo
 	return code;
 }
 
-static int add_signal_event(struct machine *machine, const struct running *running, const Log__Entry *command,
+static int add_signal_event(struct machine *machine, struct running *running, const Log__Entry *command,
                             const struct catalog_request *moved)
 {
 	struct json_writer json = {.out = &machine->scratch};
@@ -115,7 +116,10 @@ static int add_signal_event(struct machine *machine, const struct running *runni
 	if (moved != NULL)
 		json_write_uint(&json, "redelivered_from", moved->instance);
 	json_end_object(&json);
-	return history(machine, running->id, "signal", 0, buffer_slice(json.out));
+	int code = history(machine, running->id, "signal", 0, buffer_slice(json.out));
+	return code != 0 ? code
+	                 : types_put(machine, running, VALUE_SIGNAL, machine->history_seq,
+	                             to_slice(command->signal->types));
 }
 
 int signal_record(struct machine *machine, struct running *running, const Log__Entry *command,
@@ -292,10 +296,11 @@ static int take_reply(struct machine *machine, struct running *running, struct c
 		                             : "this instance has not received such a request");
 	if (command->failed)
 		return fail_with(machine, running, row, REQUEST_REFUSED, command->error);
-	if (value_check_size(machine, "the reply", command->value, &why) == 0)
-		return reply_with(machine, running, row, command->value);
-	return fail_with(machine, running, row, REQUEST_REFUSED,
-	                 (struct code_error){.message = slice_of(why.text), .type = SLICE("Limit")});
+	if (value_check_size(machine, "the reply", command->value, &why) != 0)
+		return fail_with(machine, running, row, REQUEST_REFUSED,
+		                 (struct code_error){.message = slice_of(why.text), .type = SLICE("Limit")});
+	int code = types_put(machine, running, VALUE_REPLY, row->id, command->types);
+	return code != 0 ? code : reply_with(machine, running, row, command->value);
 }
 
 int request_reply(struct machine *machine, struct running *running, const struct code_command *command)

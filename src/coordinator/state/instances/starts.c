@@ -29,6 +29,7 @@
 #include "coordinator/state/instances/requests.h"
 #include "coordinator/state/instances/signals.h"
 #include "coordinator/state/instances/start_warning.h"
+#include "coordinator/state/instances/types.h"
 #include "coordinator/state/workload.h"
 #include "workflow/registry/owners.h"
 
@@ -193,7 +194,7 @@ int instance_insert(struct machine *machine, const struct instance_origin *origi
 	running->queue = origin->queue.size != 0 ? text_create(origin->queue) : NULL;
 	running->due_ms = origin->due_ms;
 	running->reuse = origin->reuse.size != 0 ? text_create(origin->reuse) : NULL;
-	running->knows_reuse = true;
+	running->knows_reuse = running->has_no_types = true;
 	/* An instance that releases files must check on completion whether it is kept. */
 	running->has_no_keys = !origin->releases_files;
 	buffer_clear(&machine->scratch);
@@ -214,6 +215,8 @@ int instance_insert(struct machine *machine, const struct instance_origin *origi
 		.due_ms = origin->due_ms,
 	};
 	int code = catalog_instance_insert(machine->catalog, &row);
+	if (code == 0)
+		code = types_put(machine, running, VALUE_ARGS, 0, origin->args_types);
 	if (code == 0)
 		code = labels_put(machine, running->id, origin->labels);
 	if (code == 0)
@@ -298,11 +301,11 @@ static bool accept_signal(struct machine *machine, const Log__Entry *start, cons
 static int send_signal(struct machine *machine, const Log__Entry *start, const struct first_signal *signal,
                        uint64_t instance, struct answer *ret_answer, struct error *error)
 {
-	const Log__Entry command = LOG_ENTRY(BODY_SIGNAL(.instance = instance, .name = start->start->signal,
-	                                                 .key = to_bytes(buffer_slice(&signal->key)),
-	                                                 .value = to_bytes(buffer_slice(&signal->value))),
-	                                     .wants_reply = start->wants_reply, .redeliver = start->redeliver,
-	                                     .traceparent = start->traceparent);
+	const Log__Entry command = LOG_ENTRY(
+		BODY_SIGNAL(.instance = instance, .name = start->start->signal,
+	                    .key = to_bytes(buffer_slice(&signal->key)),
+	                    .value = to_bytes(buffer_slice(&signal->value)), .types = start->start->signal_types),
+		.wants_reply = start->wants_reply, .redeliver = start->redeliver, .traceparent = start->traceparent);
 	return apply_signal(machine, &command, signal->source, ret_answer, error);
 }
 
@@ -315,6 +318,7 @@ static int start_new(struct machine *machine, const Log__Entry *command, uint64_
 		.workflow = registry_find(machine->registry, name, command->start->version),
 		.key = to_slice(command->start->key),
 		.args = to_slice(command->start->args),
+		.args_types = to_slice(command->start->args_types),
 		.traceparent = to_slice(command->traceparent),
 		.priority = command->start->priority,
 		.started_by = to_slice(command->started_by),
@@ -407,6 +411,8 @@ static int debounce(struct machine *machine, const Log__Entry *command, struct r
 	                                     .due_ms = running->due_ms};
 	if (code == 0)
 		code = catalog_instance_replace(machine->catalog, &row);
+	if (code == 0)
+		code = types_put(machine, running, VALUE_ARGS, 0, to_slice(command->start->args_types));
 	if (code == 0)
 		code = files_give(machine, running->id, workflow->name, to_slice(command->start->args));
 	return code != 0 ? code
@@ -503,6 +509,7 @@ int apply_starts(struct machine *machine, const Log__Entry *command, struct answ
 		json_get_text(item, "key", &key);
 		start.key = to_bytes(buffer_slice(&key));
 		start.args = to_bytes(json_get(item, "args"));
+		start.args_types = to_bytes(json_get(item, "args_types"));
 		if (code == 0)
 			code = apply_in_scope(machine, &one, start_for_client, &answer, error);
 		write_answer(&json, &answer);

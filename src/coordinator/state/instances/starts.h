@@ -10,6 +10,7 @@ struct instance_origin {
 	const struct definition *build; /* of a worker job; NULL: the one that owns the workflow */
 	struct slice key;               /* empty: none. No other instance may have it; see instance_key_pass_on. */
 	struct slice args;
+	struct slice args_types; /* empty: none */
 	int32_t priority;
 	struct slice started_by;  /* the name of a token; empty: unknown */
 	struct slice traceparent; /* empty: none */

@@ -6,6 +6,7 @@
 #include "coordinator/state/functions/code_internal.h"
 #include "coordinator/state/instances/requests.h"
 #include "coordinator/state/instances/signals.h"
+#include "coordinator/state/instances/types.h"
 
 #define VALUE_SHOWN_MAX 4096 /* The table `signal` has a larger value. */
 
@@ -71,6 +72,7 @@ struct visit {
 	struct machine *machine;
 	struct running *running;
 	struct error *error;
+	uint64_t origin; /* of a fork */
 };
 
 static int report_queued(void *context, const struct queued_signal *signal)
@@ -91,7 +93,7 @@ int unhandled_end(struct machine *machine, struct running *running, const char *
 	if (!is_final || running->has_no_signals || machine->version < FEATURE_SETTLED_ENDS)
 		return 0;
 	return catalog_queued_signals(machine->catalog, running->id, completes, report_queued,
-	                              &(struct visit){machine, running, NULL});
+	                              &(struct visit){machine, running, NULL, 0});
 }
 
 static int count_queued(void *count, const struct queued_signal *signal)
@@ -126,25 +128,32 @@ int unhandled_delete(struct machine *machine, uint64_t id)
 }
 
 /* The fork may have another version, which need not take the signal. */
-static int send_to_fork(void *context, const struct queued_signal *signal)
+static int send_to_fork(const struct visit *visit, const struct queued_signal *signal, enum value_kind kind)
 {
-	const struct visit *visit = context;
-	struct buffer key = BUFFER_EMPTY, value = BUFFER_EMPTY;
+	struct buffer key = BUFFER_EMPTY, value = BUFFER_EMPTY, types = BUFFER_EMPTY;
 	struct answer ignored = {0};
 	struct error why;
 	int code;
 	if (signal_accept(visit->machine, visit->running->workflow, signal->name, signal->key, signal->value, &key,
 	                  &value, &why) != 0) {
 		code = add_event(visit->machine, visit->running->id, signal->name, why.text, signal->value);
-	} else {
+	} else if ((code = catalog_types_read(visit->machine->catalog,
+	                                      (struct value_place){visit->origin, kind, signal->seq}, &types)) == 0) {
 		const Log__Entry command = ENTRY_SIGNAL(.instance = visit->running->id, .name = to_bytes(signal->name),
 		                                        .key = to_bytes(buffer_slice(&key)),
-		                                        .value = to_bytes(buffer_slice(&value)));
+		                                        .value = to_bytes(buffer_slice(&value)),
+		                                        .types = to_bytes(buffer_slice(&types)));
 		code = apply_signal(visit->machine, &command, FROM_CLIENT, &ignored, visit->error);
 	}
 	buffer_finish(&key);
 	buffer_finish(&value);
+	buffer_finish(&types);
 	return code;
+}
+
+static int send_queued(void *context, const struct queued_signal *signal)
+{
+	return send_to_fork(context, signal, VALUE_SIGNAL);
 }
 
 /* The waits before `from` keep their outcomes in the fork. */
@@ -158,7 +167,9 @@ static int send_unread(struct visit *visit, uint64_t origin, uint32_t from)
 		if (code == 0 && json_number(ref) >= from)
 			code = operation_read(visit->machine, &arena, origin, (uint32_t)json_number(ref), &row);
 		if (code == 0 && slice_is(row.kind, "signal") && slice_is(row.state, "done") && row.process.size != 0)
-			code = send_to_fork(visit, &(struct queued_signal){row.process, row.args, row.result, false});
+			code = send_to_fork(visit,
+			                    &(struct queued_signal){row.process, row.args, row.result, row.ref, false},
+			                    VALUE_RESULT);
 		arena_reset(&arena);
 	}
 	arena_finish(&arena);
@@ -169,9 +180,9 @@ static int send_unread(struct visit *visit, uint64_t origin, uint32_t from)
 int unhandled_pass_on(struct machine *machine, uint64_t origin, uint32_t from, struct running *fork,
                       struct error *error)
 {
-	struct visit visit = {machine, fork, error};
+	struct visit visit = {machine, fork, error, origin};
 	if (machine->version < FEATURE_SETTLED_ENDS)
 		return 0;
 	int code = runs_code(fork) ? send_unread(&visit, origin, from) : 0;
-	return code != 0 ? code : catalog_queued_signals(machine->catalog, origin, false, send_to_fork, &visit);
+	return code != 0 ? code : catalog_queued_signals(machine->catalog, origin, false, send_queued, &visit);
 }

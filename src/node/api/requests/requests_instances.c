@@ -13,6 +13,7 @@
 #include "coordinator/state/instances/cleanup.h"
 #include "coordinator/state/instances/signals.h"
 #include "records/labels.h"
+#include "records/value_types.h"
 #include "wire/actions.h"
 #include "wire/start.h"
 #include "workflow/code/members.h"
@@ -90,6 +91,7 @@ static bool add_signal(const struct request *request, const struct definition *r
 	command->start->signal = bytes_of(body->signal);
 	command->start->signal_key = bytes_of(body->signal_key);
 	command->start->signal_value = body->signal_value;
+	command->start->signal_types = body->signal_types;
 	bool accepted = accept_signal(request, receiver, body->signal, body->signal_key,
 	                              to_slice(command->start->signal_value), &key, &value);
 	buffer_finish(&key);
@@ -110,7 +112,7 @@ static void propose_with_options(const struct request *request, const struct def
 	command->start->labels = bytes_of(body->labels);
 	command->start->deadline_ms = (msec)body->deadline_ms;
 	command->start->release_files = body->release_files;
-	command->start->expires = body->expires && versions_current(request->node);
+	command->start->expires = body->expires && versions_current(request->node) >= FEATURE_HELD_FAILURES;
 	command->start->at_ms = (msec)body->at_ms;
 	command->start->delay_ms = (msec)body->delay_ms;
 	command->start->debounce_ms = (msec)body->debounce_ms;
@@ -152,6 +154,7 @@ static void propose_start(const struct request *request, const struct definition
 	if (request_args(request, workflow, body->key, body->words, body->n_words, &args, &warning) &&
 	    (!signals || add_signal(request, repeats ? holder.workflow : workflow, &command))) {
 		command.start->args = to_bytes(buffer_slice(&args));
+		command.start->args_types = body->args_types;
 		propose_with_options(request, workflow, &command, &warning);
 	}
 	buffer_finish(&warning);
@@ -162,9 +165,9 @@ static void propose_start(const struct request *request, const struct definition
 static int accept_item(const struct request *request, const struct definition *workflow, const struct credential *scope,
                        struct slice item, struct json_writer *out, struct error *error)
 {
-	static const char *const names[] = {"args", "key", NULL};
+	static const char *const names[] = {"args", "key", "args_types", NULL};
 	const Clusterd__Wire__Start *body = request->message->start;
-	struct slice members[2];
+	struct slice members[3];
 	struct slice key = SLICE("");
 	struct arena arena = {0};
 	struct buffer args = BUFFER_EMPTY;
@@ -180,8 +183,15 @@ static int accept_item(const struct request *request, const struct definition *w
 	if (code == 0)
 		code = accept_start_args(request->node, workflow, key.data,
 		                         member_given(members[0]) ? members[0] : SLICE("{}"), &args, error);
+	bool has_types = code == 0 && member_given(members[2]);
+	if (has_types && versions_current(request->node) < FEATURE_VALUE_TYPES)
+		code = error_set(error, ERR_UNSUPPORTED, "a value with types needs release 0.11 on every server");
+	else if (has_types)
+		code = value_types_check(members[2], error);
 	json_begin_object(out, NULL);
 	json_write_slice(out, "key", key);
+	if (has_types)
+		json_write_raw(out, "args_types", members[2]);
 	json_write_raw(out, "args", buffer_slice(&args));
 	json_end_object(out);
 	buffer_finish(&args);
@@ -294,7 +304,9 @@ static bool check_stored_options(const struct request *request)
 {
 	const Clusterd__Wire__Start *body = request->message->start;
 	struct error error;
-	if (body->labels[0] != '\0' && labels_check(slice_of(body->labels), &error) != 0)
+	if ((body->labels[0] != '\0' && labels_check(slice_of(body->labels), &error) != 0) ||
+	    value_types_check(to_slice(body->args_types), &error) != 0 ||
+	    value_types_check(to_slice(body->signal_types), &error) != 0)
 		request_refuse(request, error.code, "%s", error.text);
 	else if (body->deadline_ms > DEADLINE_MAX_MS)
 		request_refuse(request, ERR_INVALID, "a deadline can be at most 100 years");
@@ -326,16 +338,20 @@ void request_signal_instance(const struct request *request, uint64_t id)
 	struct buffer key = BUFFER_EMPTY;
 	struct buffer value = BUFFER_EMPTY;
 	struct running *running;
+	struct error error;
 	if (!load_instance(request->node, id, &running))
 		return;
 	if (running == NULL) {
 		request_refuse(request, ERR_CONFLICT, "workflow %" PRIu64 " does not exist or is not running", id);
+	} else if (value_types_check(to_slice(body->types), &error) != 0) {
+		request_refuse(request, error.code, "%s", error.text);
 	} else if (accept_signal(request, running->workflow, body->name, body->key, request->payload, &key, &value)) {
 		Log__Entry command = ENTRY_SIGNAL();
 		command.signal->instance = id;
 		command.signal->name = bytes_of(body->name);
 		command.signal->key = to_bytes(buffer_slice(&key));
 		command.signal->value = to_bytes(buffer_slice(&value));
+		command.signal->types = body->types;
 		if (link_admits_signal(request, &command))
 			request_propose(request, &command);
 	}

@@ -284,7 +284,7 @@ static void answer_all(struct node *node, const struct effect *effect, uint64_t 
 	while (!node->failed && waiters_take(node->waiters, WAIT_JOB, effect->job, which, &waiter)) {
 		node_request_commit(node); /* who waited may look into the file next */
 		node->api->after_commit = true;
-		respond_finished(node, &waiter, effect->job, effect->state, SLICE(""),
+		respond_finished(node, &waiter, effect->job, effect->state, SLICE(""), false,
 		                 effect->error != NULL ? text_slice(effect->error) : SLICE(""));
 		node->api->after_commit = false;
 	}
@@ -317,9 +317,9 @@ void await_job(const struct request *request, uint64_t id, bool running)
 		return;
 	int found = job != NULL ? 1 : catalog_job_state(node->catalog, id, &state, &error);
 	if (job != NULL)
-		respond_finished(node, &self, id, job_state_names[job->state], SLICE(""), SLICE(""));
+		respond_finished(node, &self, id, job_state_names[job->state], SLICE(""), false, SLICE(""));
 	else if (found == 1)
-		respond_finished(node, &self, id, buffer_string(&state), SLICE(""), buffer_slice(&error));
+		respond_finished(node, &self, id, buffer_string(&state), SLICE(""), false, buffer_slice(&error));
 	else if (found == 0)
 		request_refuse(request, ERR_NOT_FOUND, "there is no job with the id %" PRIu64, id);
 	else

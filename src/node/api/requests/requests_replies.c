@@ -4,6 +4,7 @@
 #include "node/api/handlers.h"
 
 #include "base/traceparent.h"
+#include "catalog/tables/value_types.h"
 #include "coordinator/state/cluster/access.h"
 #include "coordinator/state/instances/requests.h"
 
@@ -86,10 +87,18 @@ static void respond_row(const struct request *request, const struct catalog_requ
 	body.request = row->id;
 	body.instance = row->instance;
 	body.state = states[row->state];
+	struct buffer types = BUFFER_EMPTY;
+	int code = catalog_types_read(request->node->catalog, (struct value_place){row->instance, VALUE_REPLY, row->id},
+	                              &types);
+	body.types = to_bytes(buffer_slice(&types));
 	response.body_case = CLUSTERD__WIRE__RESPONSE__BODY_REPLY;
 	response.reply = &body;
-	node_respond(request->node, request->connection, request->stream, &response,
-	             row->reply.data != NULL ? row->reply : SLICE(""));
+	if (code != 0)
+		request_catalog_fails(request);
+	else
+		node_respond(request->node, request->connection, request->stream, &response,
+		             row->reply.data != NULL ? row->reply : SLICE(""));
+	buffer_finish(&types);
 }
 
 /* A request that has no message was admitted earlier. */
