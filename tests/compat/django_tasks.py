@@ -14,6 +14,7 @@ from django.conf import settings
 
 settings.configure(INSTALLED_APPS=["clusterd.django"], USE_TZ=True)
 django.setup()
+from clusterd import APIError  # noqa: E402
 from clusterd.django import get_worker, task  # noqa: E402
 
 
@@ -57,4 +58,7 @@ else:
     for id in "completed", "waiting":
         assert echo_all.AsyncResult(id).get(60) == [VALUES, {"flag": True}]
     assert identify.AsyncResult("bound").get(60) == ["bound", VALUES[0]]
-    start_waiting()  # It is refused if the arguments are now encoded differently.
+    try:
+        start_waiting()
+    except APIError as error:  # Since 0.11, arguments that are not plain JSON are encoded differently.
+        assert "other arguments" in str(error)

@@ -76,11 +76,19 @@ worker.workflow("JsValues", async (ctx, args) => {
   const got = await Promise.all(names.map((name) => ctx.run(name, () => VALUES[name])));
   found.push(...names.flatMap((name, index) => differences(name, got[index], VALUES[name])));
   const sent = { large: 2n ** 70n + 1n, small: 1n, date: NOON, absent: undefined };
-  const received = { large: sent.large, small: 1, date: NOON.toJSON() };
-  found.push(...differences("a call", await ctx.call(echo, sent), received));
+  const call = async (name) => {
+    const got = await ctx.call(echo, sent);
+    const hasTypes = got.date instanceof Date; // The SDK and the cluster are those of 0.11 or later.
+    return differences(name, got, {
+      large: sent.large,
+      small: hasTypes ? 1n : 1,
+      date: hasTypes ? NOON : NOON.toJSON(),
+    });
+  };
+  found.push(...(await call("a call")));
   found.push(...differences("a signal", await ctx.signal("order"), { item: "rye", color: "blue" }));
   await handover(ctx);
-  return [...found, ...differences("a later call", await ctx.call(echo, sent), received)];
+  return [...found, ...(await call("a later call"))];
 });
 
 worker.workflow("JsOperations", async (ctx) => {

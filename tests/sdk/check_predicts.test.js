@@ -12,8 +12,10 @@ const LEAVES = [
   [z.number(), 1.5],
   [z.string(), "ü"],
   [z.null(), null],
-  [z.coerce.date(), new Date(1e12)],
-  [z.coerce.bigint(), 2n ** 70n],
+  [z.date(), new Date(1e12)],
+  [z.bigint(), 2n],
+  [z.instanceof(Buffer), Buffer.from([255])],
+  [z.map(z.date(), z.bigint()), new Map([[new Date(0), 2n ** 70n]])],
   [z.set(z.number()), new Set([1])],
   [z.number().default(7), 0],
 ];
@@ -28,8 +30,7 @@ function generate(choose, depth) {
   ]);
 }
 
-test("generated values arrive equal, or are refused or warned about", async () => {
-  let equal = 0;
+test("generated values arrive equal", async () => {
   for (let seed = first; seed <= last; seed++) {
     let state = seed;
     const choose = (choices) => choices[(state = (state * 48271) % 0x7fffffff) % choices.length];
@@ -45,19 +46,11 @@ test("generated values arrive equal, or are refused or warned about", async () =
     ][way];
     const options = way === 0 ? { schema } : {};
     const workflow = worker.workflow("Main", async (ctx, args) => void (got = await receive(ctx, args)), options);
-    let instance;
-    try {
-      instance = new TestCluster(worker).start(workflow, way === 0 ? { value } : {});
-      if (way === 3) instance.signal("value", { value });
-      await instance.result();
-    } catch {
-      continue;
-    }
-    if (instance.log !== "") continue;
-    assert.deepEqual(got, { value }, `seed ${seed}`);
-    equal++;
+    const instance = new TestCluster(worker).start(workflow, way === 0 ? { value } : {});
+    if (way === 3) instance.signal("value", { value });
+    await instance.result();
+    assert.deepEqual([got, instance.log], [{ value }, ""], `seed ${seed}`);
   }
-  assert.ok(equal > (last - first) / 3);
 });
 
 const [cents, zero] = [z.number(), z.number().default(0)];
@@ -89,6 +82,8 @@ function workerWith(client, schemaOf) {
   return worker;
 }
 
+const blocked = (client, id, pattern) => until(async () => pattern.test(JSON.stringify(await client.waiting(id))));
+
 test("check predicts the worker", async (t) => {
   const { client, stop } = await startNode();
   t.after(stop);
@@ -113,8 +108,7 @@ test("check predicts the worker", async (t) => {
   const warned = (pattern) =>
     warnings.calls.flatMap(({ arguments: [text] }) => (pattern.test(text) ? [text.split(" ")[1]] : []));
   const doubtful = warned(/a strict check fails/);
-  const noted = ["MovedArgument", "MovedSignal", "RequiredArgument", "RequiredSignal"];
-  assert.deepEqual(warned(/^(?!.*a strict check fails)/).sort(), noted);
+  assert.deepEqual(warned(/^(?!.*a strict check fails)/), []);
   warnings.restore();
   assert.deepEqual(doubtful.sort(), ["OptionalDelayed", "RenamedDelayed"]);
   assert.deepEqual([...certain, ...doubtful].sort(), [...predicted].sort());
@@ -124,6 +118,11 @@ test("check predicts the worker", async (t) => {
       const name = edit + place;
       const id = place === "Delayed" ? await client.start(name, order) : ids[name]; // The same without the wait
       await client.signal(id, "go").catch(() => {});
+      if (place !== "Delayed" && predicted.includes(name)) {
+        await blocked(client, id, /discount|rebate|tax/);
+        harmed.push(name);
+        continue;
+      }
       const result = await client.wait(id).catch(() => "failed");
       if (result === true) await until(async () => /would lose the field discount/.test(await logOf(client, id)));
       else assert.doesNotMatch(await logOf(client, id), /would lose/);
@@ -140,7 +139,11 @@ test("check predicts the worker", async (t) => {
     "NeededArgument",
     "NeededDelayed",
     "NeededSignal",
+    "MovedArgument",
+    "MovedSignal",
+    "RequiredArgument",
     "RequiredDelayed",
+    "RequiredSignal",
   ]);
   assert.deepEqual(predicted, harmed);
 });
@@ -186,41 +189,42 @@ const DRAWN = {
   at: z.date().default(() => new Date(ticks)),
 };
 const SENT = { to: "ann", off: 500, on: "2020-01-02", box: {}, paid: { qty: 7 } };
-// Each row has the old and the new fields, the fields that the function should get, and the verdict of `check`.
+Object.assign(SENT, { map: new Map([["a", { qty: 7 }]]), set: new Set([{ qty: 7 }]) });
+const ITEM = z.object({ qty: cents });
+const TAXED = ITEM.extend({ tax: zero });
+// Each row has the old and the new fields, and the fields that the function gets, or the one that the refusal names.
 const CHANGES = {
   Unchanged: [DRAWN, DRAWN, {}],
   Widened: [{ to: text }, { to: z.union([list, text]) }, { to: "ann" }],
   Coerced: [{ off: z.coerce.string() }, { off: text }, { off: "500" }],
-  Preprocessed: [{ to: text }, { to: z.preprocess((to) => [to].flat(), list) }, { to: ["ann"] }, "fails"],
-  Retyped: [{ to: text }, { to: list }, { to: ["ann"] }, "fails"],
-  Nested: [{ off: cents, box: z.object({}) }, { box: z.object({ off: zero }) }, { box: { off: 500 } }, "fails"],
-  Narrowed: [{ to: z.union([list, text]) }, { to: z.union([list, cents]) }, { to: ["ann"] }, "warns"],
-  Dated: [{ on: text }, { on: z.coerce.date() }, { on: new Date(SENT.on) }, "warns"],
-  Scaled: [{ off: cents }, { off: cents.transform((off) => off / 100), tax: zero }, { off: 5 }, "warns"],
+  Preprocessed: [{ to: text }, { to: z.preprocess((to) => [to].flat(), list) }, "to"],
+  Retyped: [{ to: text }, { to: list }, "to"],
+  Nested: [{ off: cents, box: z.object({}) }, { box: z.object({ off: zero }) }, "off"],
+  Narrowed: [{ to: z.union([list, text]) }, { to: z.union([list, cents]) }, "to"],
+  Dated: [{ on: text }, { on: z.coerce.date() }, "on"],
+  Scaled: [{ off: cents }, { off: cents.transform((off) => off / 100), tax: zero }, { off: 500, tax: 0 }],
   Migrated: [
     { paid: z.object({ qty: cents }) },
     { paid: z.preprocess((old) => ("qty" in old ? { count: old.qty } : old), z.object({ count: cents })) },
-    { paid: { count: 7 } },
-    "warns",
+    "qty",
   ],
-  Required: [{ tax: cents.optional() }, { tax: cents }, { tax: 0 }, "warns"],
-  RenamedDefault: [{ fee: cents.default(450) }, { cost: zero }, { cost: 450 }, "fails"],
-  OptionalDefault: [{ fee: cents.default(450) }, { cost: cents.optional() }, { cost: 450 }, "warns"],
-  MergedDefault: [{ fee: cents.default(450), tax: zero }, { tax: zero }, { tax: 450 }, "warns"],
+  Required: [{ tax: cents.optional() }, { tax: cents }, "tax"],
+  RenamedDefault: [{ fee: cents.default(450) }, { cost: zero }, "fee"],
+  OptionalDefault: [{ fee: cents.default(450) }, { cost: cents.optional() }, "fee"],
+  DroppedDefault: [{ fee: cents.default(450), tax: zero }, { tax: zero }, { tax: 0 }],
   SameDefault: [{ fee: cents.default(450) }, { cost: cents.default(450) }, { cost: 450 }],
-  Merged: [{ off: cents, tax: zero }, { tax: zero }, { tax: 500 }, "fails"],
+  Merged: [{ off: cents, tax: zero }, { tax: zero }, "off"],
   Dropped: [{ off: cents, to: text }, { to: text }, { to: "ann" }],
-  Passed: [
-    { paid: z.object({ qty: cents }).passthrough() },
-    { paid: z.object({ count: zero }).passthrough() },
-    { paid: { count: 7 } },
-    "warns",
-  ],
+  Passed: [{ paid: z.object({ qty: cents }).passthrough() }, { paid: z.object({ count: zero }).passthrough() }, "qty"],
   Extended: [
     { paid: z.object({ qty: cents }).passthrough() },
     { paid: z.object({ qty: cents, count: zero }).passthrough() },
     { paid: { qty: 7, count: 0 } },
   ],
+  Limited: [{ off: cents }, { off: cents.negative(), tax: zero }, "off"],
+  InMap: [{ map: z.map(text, ITEM) }, { map: z.map(text, TAXED) }, { map: new Map([["a", { qty: 7, tax: 0 }]]) }],
+  InSet: [{ set: z.set(ITEM) }, { set: z.set(TAXED) }, { set: new Set([{ qty: 7, tax: 0 }]) }],
+  RenamedInMap: [{ map: z.map(text, ITEM) }, { map: z.map(text, z.object({ count: zero })) }, "qty"],
   Upper: [{ to: text }, { to: text.toUpperCase() }, { to: "ann" }],
 };
 const WRAPPERS = [
@@ -229,7 +233,7 @@ const WRAPPERS = [
   [(schema) => z.record(schema), (data) => ({ key: data }), (value) => value.key],
 ];
 
-test("an edit gives the recorded data in its new type, or is reported", async (t) => {
+test("an edit gives the recorded data in its new type, or is refused", async (t) => {
   const { client, stop } = await startNode();
   t.after(stop);
   let state = first;
@@ -261,20 +265,18 @@ test("an edit gives the recorded data in its new type, or is reported", async (t
     }
     for (const { id } of cases) await until(async () => (await client.published(id)).waits);
   });
-  for (const each of cases) each.logged = await logOf(client, each.id);
   const warnings = t.mock.method(console, "error", () => {}).mock;
   assert.deepEqual([await old.check(), warnings.callCount()], [[], 0]);
   const failed = await edited.check({ strict: false });
   assert.deepEqual(await edited.check(), failed);
   await serving(edited, async () => {
-    for (const { id, name, row, logged } of cases) {
+    for (const { id, name, row } of cases) {
       const failure = failed.find(({ instance }) => instance === id)?.message;
-      const warning = warnings.calls.map((call) => call.arguments[0].split(`${name} ${id}: `)[1]).find(Boolean);
       await client.signal(id, "go");
-      assert.ok((await client.wait(id)) || failure || warning, `${name} is silently wrong`);
-      assert.equal(failure ? "fails" : warning && "warns", row[3], `${name}: ${failure ?? warning}`);
-      if (row[3]) await until(async () => (await logOf(client, id)).includes(failure ?? warning));
-      else assert.equal(await logOf(client, id), logged);
+      assert.equal(Boolean(failure), typeof row[2] === "string", `${name}: ${failure}`);
+      const field = new RegExp(`the schema of .*\\b${failure && row[2]}\\b`);
+      if (failure) await Promise.all([assert.match(failure, field), blocked(client, id, field)]);
+      else assert.ok(await client.wait(id), name);
     }
   });
 });

@@ -291,7 +291,7 @@ function badInput() {
   test("a faulty function fails only its own instance", async () => {
     const faults = {
       Timer: [() => sleep(1), /not durable/],
-      Unencodable: [async () => new Map(), /result is a Map/],
+      Unencodable: [async () => new WeakMap(), /result is an instance of WeakMap/],
       HugeResult: [async () => "x".repeat(65 << 20), /the limit is 64 MiB/],
       HugeStep: [(ctx) => ctx.run("huge", () => "x".repeat(65 << 20)), /the limit is 64 MiB/],
       Retries: [(ctx) => ctx.run("endless", () => 1, { retries: 1e9 }), /retries must be a whole number from 0/],

@@ -1,4 +1,4 @@
-// A value arrives as it was sent, or its step fails or warns. Errors keep their type, details and causes.
+// A value arrives as it was sent, or its step fails. Errors keep their type, details and causes.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NonRetryableError, registerConverter, Worker } from "clusterd";
@@ -117,35 +117,25 @@ test("a run's result keeps the members of an array, and data that looks like a c
   await startFunction(async (ctx) => assert.deepEqual(await ctx.run("find", () => values), values)).result();
 });
 
-test("a value that is accepted but arrives changed is reported", async () => {
-  class Rows extends Array {}
-  class LocalDate extends Date {}
+test("a value that would lose a member or its class is refused", async () => {
   class User {
     name = "ann";
   }
-  for (const [value, viaRun, warning] of [
-    [Rows.of(1), true, /an instance of Rows arrives as a plain array/],
-    [new LocalDate(0), true, /an instance of LocalDate arrives as a plain Date/],
-    [Object.assign(new Map(), { total: 1 }), true, /a Map arrives without its members total/],
-    [Object.assign([1], { total: 1 }), false, /an array arrives without its members total/],
-    [Object.assign(Buffer.from("a"), { type: "text" }), true, /a Buffer arrives without its members type/],
-    [{ [Symbol("tag")]: 1 }, true, /without its member Symbol\(tag\)/],
-    [new User(), false, /an instance of User arrives as a plain object/],
-    [
-      new (class Sum {
-        toJSON = () => "1.5";
-      })(),
-      false,
-      /Sum arrives as the result of its toJSON/,
-    ],
-    [{ at: new Date(0), list: [1] }, false, /^$/],
+  class Sum {
+    toJSON = () => "1.5";
+  }
+  for (const [value, viaRun, refusal] of [
+    [Object.assign(new Map(), { total: 1 }), true, /a Map without its members total/],
+    [Object.assign(new Map(), { total: 1 }), false, /a Map without its members total/],
+    [Object.assign([1], { total: 1 }), false, /an array that would arrive without its members total/],
+    [Object.assign(Buffer.from("a"), { type: "text" }), true, /a Buffer without its members type/],
+    [{ user: new User() }, false, /at .user is an instance of User, and would arrive as a plain object/],
+    [new Sum(), false, /Sum, and would arrive as the result of its toJSON/],
   ]) {
     const worker = new Worker();
     const step = worker.step("Make", () => value);
     const body = async (ctx) => void (await (viaRun ? ctx.run("make", () => value) : ctx.call(step)));
-    const instance = startFunction(body, { worker });
-    await instance.result();
-    assert.match(instance.log, warning);
+    await assert.rejects(startFunction(body, { worker }).result(), refusal);
   }
 });
 
@@ -184,11 +174,14 @@ test("a converter that loses a public member or digits is refused", async () => 
   await keep([new Bill(1), new Digits("0.5")]);
 });
 
-test("a member that is not enumerable is reported", async () => {
-  for (const value of [{ a: 1 }, [1], new Map()]) {
-    Object.defineProperty(value, "total", { value: 7 });
-    const instance = startFunction(async (ctx) => void (await ctx.run("keep", () => value)));
-    await instance.result();
-    assert.match(instance.log, /^warning: .* arrives without its members total/);
+test("the data of a value is its enumerable members, and a bare subclass is its built-in type", async () => {
+  const hidden = (value) => Object.defineProperty(value, "total", { value: 7 });
+  for (const [value, arrives] of [
+    [hidden({ a: 1, [Symbol("tag")]: 1 }), { a: 1 }],
+    [hidden(class Rows extends Array {}.of(1)), [1]],
+    [new (class LocalDate extends Date {})(0), new Date(0)],
+  ]) {
+    const instance = startFunction(async (ctx) => assert.deepEqual(await ctx.run("keep", () => value), arrives));
+    assert.deepEqual([await instance.result(), instance.log], [null, ""]);
   }
 });

@@ -172,7 +172,7 @@ test("a transform may return undefined", async () => {
   assert.deepEqual([await instance.result(), instance.log], ["{ note: undefined }", ""]);
 });
 
-test("a URL is recorded, and another object without public members is reported", async () => {
+test("a URL is recorded, and another object without public members is refused", async () => {
   const start = (convert) => {
     const body = async (ctx, { made }) => [await ctx.run("first", () => String(made)), String(made)];
     return startFunction(body, { schema: z.object({ made: id.transform(convert) }) });
@@ -180,7 +180,5 @@ test("a URL is recorded, and another object without public members is reported",
   const url = start((text) => new URL(text, "http://localhost/"));
   const [first, replayed] = await url.result();
   assert.deepEqual([replayed, url.log], [first, ""]);
-  const pattern = start(() => /fixed/);
-  await pattern.result();
-  assert.match(pattern.log, /^warning: a replay may get another value.* RegExp.*registerConverter[^\n]*\n$/);
+  await assert.rejects(start(() => /fixed/).result(), /an instance of RegExp.*registerConverter/);
 });

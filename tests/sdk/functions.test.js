@@ -217,7 +217,7 @@ test("mistakes get clear errors", async (t) => {
       /not durable.*continued at .*functions\.test/,
     ],
     [(ctx) => ctx.run("outer", async () => (await null, ctx.uuid())), /cannot be used inside ctx\.run/],
-    [async () => ({ users: new Map() }), /result at \.users is a Map/],
+    [async () => ({ users: new WeakMap() }), /result at \.users is an instance of WeakMap/],
     [
       (ctx) => ctx.run("url", () => new URL("http://localhost")),
       /url failed: TypeError: the result is an instance of URL/,

@@ -22,18 +22,19 @@ def import_release(commit, directory):
         sys.path.remove(str(directory))
 
 
-def fate(sdk, action):
-    """What the action returns or raises, the SDK's warnings, and the distinct warnings of libraries."""
-    logged = []
-    with pytest.MonkeyPatch.context() as patch, warnings.catch_warnings(record=True) as caught:
-        warnings.simplefilter("always")
-        for module in sdk.roundtrip, sdk.activations:
-            patch.setattr(module, "warn", logged.append)
+@pytest.fixture(scope="module")
+def released(tmp_path_factory):
+    return import_release("4c2ff201af19692556f42860ecdcc59acea81658", tmp_path_factory.mktemp("sdk"))
+
+
+def fate(action):
+    """What the action returns, or the class of its refusal."""
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore")
         try:
-            outcome = action(sdk)
+            return action()
         except (TypeError, ValueError) as error:
-            outcome = type(error).__name__, str(error)
-    return outcome, (logged, {str(each.message) for each in caught})
+            return TypeError if isinstance(error, TypeError) else ValueError
 
 
 def record(sdk, value, hint=Any):

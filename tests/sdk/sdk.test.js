@@ -123,7 +123,7 @@ test("idempotent signals, signal-with-start, queues and delays", async () => {
       [1, 2],
     ],
   );
-  await assert.rejects(client.signal(delayed, "n", new Map()), TypeError);
+  await assert.rejects(client.signal(delayed, "n", new WeakMap()), TypeError);
 });
 
 test("jobs", async () => {

@@ -3,9 +3,12 @@
 import json
 import os
 import time
+from typing import Any
 
 from clusterd.definitions import definition_of
 from clusterd.execution import replay
+from clusterd.json_text import encode, parse_json
+from clusterd.sending import pack, unpack
 
 SLOWNESS = int(os.environ.get("CLUSTERD_TEST_SLOWNESS") or 1)  # multiplies each deadline whose expiry is a failure
 
@@ -20,12 +23,18 @@ def until(condition, seconds=60):
     return result
 
 
+def received(value, hint=Any, sent_as=Any):
+    """Sends a value as text. By default the sender does not know the receiver's type, as in a call by name."""
+    message = parse_json(encode(pack(value, "it", sent_as).members()))
+    return unpack(message["value"], message.get("types"), hint, "it")
+
+
 class Journal:
     """A journal that is written by hand."""
 
-    def __init__(self, args=None):
+    def __init__(self, args=None, **members):
         self.entries, self.refs = [], 0
-        self.add(type="start", args=args or {}, first_ref=1, seed="")
+        self.add(type="start", args=args or {}, first_ref=1, seed="", **members)
 
     def add(self, **entry):
         self.entries.append({**entry, "seq": len(self.entries) + 1, "time_ms": 1})

@@ -1,4 +1,4 @@
-"""A signal or a request that fits several classes of a union equally is refused."""
+"""A union gets the class that was sent, and JSON that fits several of its classes equally is refused."""
 
 import dataclasses
 import enum
@@ -6,8 +6,8 @@ from typing import Dict, List, Literal, Optional, Union
 
 import pydantic
 import pytest
-from clusterd import differences
 from clusterd.testing import Simulation
+from support import Journal
 
 
 @dataclasses.dataclass
@@ -52,10 +52,10 @@ Size, Rank = enum.Enum("Size", "SMALL"), enum.Enum("Rank", "FIRST")
 def outcome_of(hint, value, wait="signal"):
     async def account(ctx):
         try:
-            await getattr(ctx, wait)("change", hint, timeout=1)
+            got = await getattr(ctx, wait)("change", hint, timeout=1)
         except TimeoutError:
             return "skipped"
-        return "received"
+        return repr(got)
 
     test = Simulation()
     test.signal("change", value)
@@ -65,11 +65,11 @@ def outcome_of(hint, value, wait="signal"):
 
 @pytest.mark.parametrize("wait", ["signal", "request"])
 @pytest.mark.parametrize("hint, value, text", [
-    (Union[Deposit, Withdraw], Withdraw(30), "change fits Deposit and Withdraw equally"),
-    (Dict[str, Union[Deposit, Withdraw, None]], {"a": Withdraw(30)}, "change['a'] fits Deposit and Withdraw"),
+    (Union[Deposit, Withdraw], {"cents": 30}, "change fits Deposit and Withdraw equally"),
+    (Dict[str, Union[Deposit, Withdraw, None]], {"a": {"cents": 30}}, "change['a'] fits Deposit and Withdraw"),
     (Optional[Batch], {"changes": [{"cents": 30}]}, "change.changes[0] fits Credit and Debit"),
     (Union[Opened, Closed], {}, "fits Opened and Closed"),
-    (Union[Size, Rank], Rank.FIRST, "fits Size and Rank"),
+    (Union[Size, Rank], 1, "fits Size and Rank"),
 ])
 def test_the_refusal_names_the_alternatives_and_the_remedy(hint, value, text, wait):
     result, log = outcome_of(hint, value, wait)
@@ -77,25 +77,31 @@ def test_the_refusal_names_the_alternatives_and_the_remedy(hint, value, text, wa
 
 
 @pytest.mark.parametrize("hint, value", [
+    (Union[Deposit, Withdraw], Withdraw(30)), (Dict[str, Union[Deposit, Withdraw, None]], {"a": Withdraw(30)}),
+    (Union[Size, Rank], Rank.FIRST), (List[Union[Credit, Debit]], [Debit(cents=30), Credit(cents=1)]),
     (Union[Deposit, Transfer], Transfer(30)), (Union[Transfer, Deposit], Deposit(30)),
     (Union[Opened, Closed], Closed()), (Optional[Deposit], Deposit(30)), (Union[Deposit, dict], Deposit(30)),
     (Union[int, float], 1), (Union[List[Deposit], List[Withdraw]], []),
 ])
-def test_a_value_that_fits_one_class_best_is_received(hint, value):
-    assert outcome_of(hint, value) == ("received", "")
+def test_a_value_arrives_as_its_class(hint, value):
+    assert outcome_of(hint, value) == (repr(value), "")
 
 
-def test_a_function_that_has_received_the_first_class_replays(monkeypatch):
+def test_json_arrives_as_the_only_class_that_it_fits():
+    assert outcome_of(Union[Deposit, Transfer], {"cents": 30, "to": "bank"}) == (repr(Transfer(30, "bank")), "")
+    assert outcome_of(Union[Opened, Closed], {"kind": "closed"}) == (repr(Closed()), "")
+
+
+def test_another_class_with_the_same_fields_is_not_taken_for_an_alternative():
+    result, log = outcome_of(Union[Deposit, Transfer], Withdraw(30))
+    assert result == "skipped" and "but is the Withdraw" in log
+
+
+def test_a_function_that_has_received_the_first_class_replays():
     async def account(ctx):
         change = await ctx.signal("change", Union[Deposit, Withdraw])
         await ctx.signal("close")
         return type(change).__name__
 
-    with Simulation() as simulation:
-        with monkeypatch.context() as earlier:
-            earlier.setattr(differences, "ambiguity", lambda *_: "")
-            instance = simulation.start(account)
-            instance.signal("change", Deposit(30))
-            simulation.advance(1)
-        instance.signal("close")
-        assert instance.result() == "Deposit"
+    journal = Journal().operation("signal", "change").result(1, {"cents": 30}).operation("signal", "close").result(2)
+    assert journal.replay(account)[0]["value"] == "Deposit"

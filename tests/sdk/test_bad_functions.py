@@ -69,7 +69,7 @@ async def misbehave(ctx, how: str):
     ("sleep", "ms must be a whole number"),
     ("key", "is not the id of an instance"),
     ("journal", "100,?000"),
-    ("object", "the result of Misbehave cannot be stored: a value of type object"),
+    ("object", "the result of Misbehave cannot be stored: the result: a value of type object"),
     ("nan", "nan is not a JSON number"),
     ("nul", "NUL"),
     ("deep", "nested more than 100 levels"),

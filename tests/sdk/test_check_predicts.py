@@ -9,6 +9,7 @@ import importlib.util
 import itertools
 import os
 import random
+import re
 import sys
 import threading
 import time
@@ -200,8 +201,7 @@ class Box(pydantic.BaseModel):
     pass
 
 
-class TaxedBox(pydantic.BaseModel):
-    tax: int = 0
+TaxedBox = pydantic.create_model("TaxedBox", __module__="boxes", tax=(int, 0))
 
 
 class Open(pydantic.BaseModel, extra="allow"):
@@ -228,50 +228,41 @@ PLAIN = {"to": TO, "off": CUT}
 FEE, MONEY, UPPER = (int, 450), (decimal.Decimal, ...), after("to", str.upper)
 CLOCKED = {**PLAIN, "tax": CUT, "before": after("off", lambda off: off + len(DAYS))}
 WHOLE = {name: (type(value), ...) for name, value in SENT.items()}
-# Each row has the old and the new fields, the fields that the function should get, and the verdict of `check`.
+# Each row has the old and the new fields, and the fields that the function gets, or the one that the refusal names.
 CHANGES = {
-    "Unchanged": (DRAWN, DRAWN, {"to": "ann"}, None),
-    "Alias": (PLAIN, {"to": TO, "off": alias("Off")}, {"off": 500}, "fails"),
-    "Widened": (PLAIN, {"to": TO, "off": (Union[int, str], 0)}, {"off": 500}, None),
-    "Narrowed": ({"to": (Union[str, List[str]], ...)}, {"to": TOS}, {"to": ["ann"]}, "fails"),
-    "Retyped": (PLAIN, {"to": TOS, "off": CUT}, {"to": ["ann"]}, "fails"),
-    "Preprocessed": (PLAIN, {"to": TOS, "off": CUT, "before": before(listed)}, {"to": ["ann"]}, None),
-    "Kept": ({"to": TO, "cc": TOS, "before": ACCEPT}, {"to": TOS, "cc": TOS, "before": before(listed)},
-             {"to": ["ann"]}, "fails"),
-    "Refused": ({"to": TO, "cc": TOS, "before": ACCEPT}, {"to": TOS, "cc": TOS, "before": ACCEPT},
-                {"to": ["ann"]}, "fails"),
-    "Default": ({"bcc": (str, "cy")}, {"bcc": (List[str], ["cy"])}, {"bcc": ["cy"]}, "fails"),
-    "Dated": ({"on": (str, "2020-01-02")}, {"on": (datetime.date, datetime.date(2020, 1, 2))},
-              {"on": datetime.date(2020, 1, 2)}, "warns"),
-    "Nested": ({**PLAIN, "box": (Box, ...)}, {"to": TO, "box": (TaxedBox, ...)}, {"off": 500}, "fails"),
-    "Required": (PLAIN, {**PLAIN, "tax": (int, ...)}, {"tax": 0}, "fails"),
-    "Switched": (payment(), payment(by=(str, ...)), {"paid": "a refund"}, "warns"),
-    "Dropped": (PLAIN, {"to": TO}, {"off": 500}, "warns"),
-    "Random": (WHOLE, {**WHOLE, "id": DRAWN["id"]}, {"id": "the same in each replay"}, "warns"),
-    "Tightened": (PLAIN, {"to": TO, "off": (int, pydantic.Field(0, le=10))}, {"off": 500}, "warns"),
-    "Loosened": ({"to": TO, "off": (int, pydantic.Field(0, le=10))}, PLAIN, {}, None),
-    "Clocked": (CLOCKED, CLOCKED, {"to": "ann"}, None),
-    "RenamedDefault": ({**WHOLE, "fee": FEE}, {**WHOLE, "cost": CUT}, {"cost": 450}, "fails"),
-    "SameDefault": ({**WHOLE, "fee": FEE}, {**WHOLE, "cost": FEE}, {"cost": 450}, None),
-    "MergedDefault": ({"fee": FEE, "tax": CUT}, {"tax": CUT}, {"tax": 450}, "warns"),
-    "Merged": ({**PLAIN, "tax": CUT, "before": ACCEPT}, {"to": TO, "tax": CUT, "before": ACCEPT},
-               {"tax": 500}, "fails"),
+    "Unchanged": (DRAWN, DRAWN, {"to": "ann"}),
+    "Alias": (PLAIN, {"to": TO, "off": alias("Off")}, {"off": 500}),
+    "Widened": (PLAIN, {"to": TO, "off": (Union[int, str], 0)}, {"off": 500}),
+    "Narrowed": ({"to": (Union[str, List[str]], ...)}, {"to": TOS}, "to"),
+    "Retyped": (PLAIN, {"to": TOS, "off": CUT}, "to"),
+    "Preprocessed": (PLAIN, {"to": TOS, "off": CUT, "before": before(listed)}, "to"),
+    "Refused": ({"to": TO, "cc": TOS, "before": ACCEPT}, {"to": TOS, "cc": TOS, "before": ACCEPT}, "to"),
+    "Default": ({"bcc": (str, "cy")}, {"bcc": (List[str], ["cy"])}, "bcc"),
+    "Dated": ({"on": (str, "2020-01-02")}, {"on": (datetime.date, datetime.date(2020, 1, 2))}, "on"),
+    "Nested": ({**PLAIN, "box": (Box, ...)}, {"to": TO, "box": (TaxedBox, ...)}, {"box": TaxedBox()}),
+    "Required": (PLAIN, {**PLAIN, "tax": (int, ...)}, "tax"),
+    "Switched": (payment(), payment(by=(str, ...)), "by"),
+    "Dropped": (PLAIN, {"to": TO}, {"to": "ann"}),
+    "Random": (WHOLE, {**WHOLE, "id": DRAWN["id"]}, "id"),
+    "Tightened": (PLAIN, {"to": TO, "off": (int, pydantic.Field(0, le=10))}, {"off": 500}),
+    "Loosened": ({"to": TO, "off": (int, pydantic.Field(0, le=10))}, PLAIN, {}),
+    "Clocked": (CLOCKED, CLOCKED, {"to": "ann"}),
+    "RenamedDefault": ({**WHOLE, "fee": FEE}, {**WHOLE, "cost": CUT}, "fee"),
+    "DroppedDefault": ({"fee": FEE, "tax": CUT}, {"tax": CUT}, {"tax": 0}),
+    "ChangedDefault": ({"fee": FEE}, {"fee": CUT}, {"fee": 450}),
     "Migrated": ({**PLAIN, "tax": CUT, "before": ACCEPT},
-                 {"to": TO, "rebate": CUT, "tax": CUT, "before": before(migrated)}, {"rebate": 500}, None),
-    "Extra": ({**PLAIN, "__base__": Open}, {"to": TO, "rebate": CUT, "__base__": Open}, {"rebate": 500}, "fails"),
-    "ExtraDefault": ({"fee": FEE, "__base__": Open}, {"fee2": CUT, "__base__": Open}, {"fee2": 450}, "fails"),
-    "Upper": (PLAIN, {**PLAIN, "before": UPPER}, {"to": "ann"}, "warns"),
-    "Scaled": ({"off": MONEY}, {"off": MONEY, "before": after("off", lambda off: off / 100)}, {"off": 500}, "warns"),
-    "Checked": ({"off": MONEY}, {"off": MONEY, "before": after("off", abs)}, {"off": 500}, None),
-    "UpperToo": ({**WHOLE, "before": ACCEPT}, {**WHOLE, "tax": CUT, "before": UPPER}, {"to": "ann"}, "warns"),
+                 {"to": TO, "rebate": CUT, "tax": CUT, "before": before(migrated)}, "off"),
+    "RenamedWithAlias": (PLAIN, {"to": TO, "rebate": alias("off")}, {"rebate": 500}),
+    "Extra": ({**PLAIN, "__base__": Open}, {"to": TO, "rebate": CUT, "__base__": Open}, "off"),
+    "Upper": (PLAIN, {**PLAIN, "before": UPPER}, {"to": "ann"}),
+    "Scaled": ({"off": MONEY}, {"off": MONEY, "before": after("off", lambda off: off / 100)}, {"off": 500}),
+    "UpperToo": ({**WHOLE, "before": ACCEPT}, {**WHOLE, "tax": CUT, "before": UPPER}, {"to": "ann"}),
 }
-# A run without a type records its whole result, so no default or accepted value is kept for it.
-IN_RUN = ("Unchanged", "Alias", "Widened", "Retyped", "Nested", "Required", "Random")
-# Only the arguments and signals record what validators have accepted.
-ONLY_IN = {
-    "Dropped": ["Run"], "Tightened": ["Loop"], "Loosened": ["Loop"], "Merged": ["Argument", "Signal", "Run"],
-    **dict.fromkeys(["Upper", "Scaled", "UpperToo"], ["Argument", "Signal"]),
-}
+if V2:
+    CHOICES = int, pydantic.Field(validation_alias=pydantic.AliasChoices("rebate", "off"))
+    CHANGES["RenamedWithChoices"] = PLAIN, {"to": TO, "rebate": CHOICES}, {"rebate": 500}
+IN_RUN = ("Unchanged", "Alias", "Widened", "Retyped", "Nested", "Required", "Random", "Dropped", "Upper")
+ONLY_IN = {"Tightened": ["Loop"], "Loosened": ["Loop"]}
 WRAPPERS = [
     (lambda kind: kind, lambda data: data, lambda value: value),
     (lambda kind: List[kind], lambda data: [data], lambda value: value[0]),
@@ -310,7 +301,7 @@ def define_change(worker, name, place, fields, wanted, wrapper):
 
 
 @pytest.mark.parametrize("seed", range(FIRST, LAST + 1))
-def test_an_edit_gives_the_recorded_data_in_its_new_type_or_is_reported(seed, caplog):
+def test_an_edit_gives_the_recorded_data_in_its_new_type_or_is_refused(seed, caplog):
     chance = random.Random(seed)
     cases = {
         change + place: (change, place, chance.choice(WRAPPERS)) for change in CHANGES
@@ -336,41 +327,32 @@ def test_an_edit_gives_the_recorded_data_in_its_new_type_or_is_reported(seed, ca
         caplog.clear()
         assert (old.check(), caplog.text) == ([], "")
         for name, (change, place, wrapper) in cases.items():
-            define_change(new, name, place, *CHANGES[change][1:3], wrapper)
+            define_change(new, name, place, *CHANGES[change][1:], wrapper)
         failed = {each.workflow: each.message for each in new.check(strict=False)}
-        warned = {name: each.args[2] for name in cases for each in caplog.records if each.args[0] == name}
-        assert {each.workflow for each in new.check()} == failed.keys()
-        for name, (change, _, _) in cases.items():
+        assert failed.keys() == {name for name, (change, _, _) in cases.items() if type(CHANGES[change][2]) is str}
+        assert ({each.workflow for each in new.check()}, caplog.text) == (failed.keys(), "")
+        for name in cases:
             journal = Journal()
             journal.entries, answered = read_journal(client, f"/v1/instances/{ids[name]}/journal", 0)
-            stays = trial(new.definitions[name].function, journal, answered) is not None
-            assert stays == (name in failed or change == "Tightened"), name  # A move accepts no dropped signal.
+            assert (trial(new.definitions[name].function, journal, answered) is not None) == (name in failed), name
         with serving(new):
-            for name, (change, place, _) in cases.items():
+            for name, (change, _, _) in cases.items():
                 client.signal(ids[name], "go")
-                said = failed.get(name) or warned.get(name)
-                verdict = "fails" if name in failed else "warns" if said else None
-                if said and ("cannot convert" in said or "cannot be rebuilt" in said or "operation" in said):
-                    assert CHANGES[change][3] == "fails", (name, said)
-                    assert change != "Required" or "tax" in said, name
-                    continue  # The instance waits for other code.
-                is_right = client.wait(ids[name], 20)
-                assert is_right or said, name
-                assert verdict == (None if is_right else CHANGES[change][3]), (name, said)
-                if said:
-                    until(lambda: said in "".join(piece["text"] for piece in client.logs(ids[name])))
+                if name in failed:
+                    assert re.search(rf"\b{CHANGES[change][2]}\b", failed[name]), name
+                    until(lambda: "cannot convert" in str(client.waiting(ids[name])))
                 else:
-                    assert list(client.logs(ids[name])) == logged[name], name
+                    assert client.wait(ids[name], 20) and list(client.logs(ids[name])) == logged[name], name
 
 
-def test_unchanged_code_passes_although_it_has_ignored_or_misread_a_signal(caplog, monkeypatch):
+def test_unchanged_code_passes_although_it_has_ignored_a_signal(caplog, monkeypatch):
     with Node() as node:
         client, worker = node.client, clusterd.Worker(node.client)
         define_change(worker, "Case", "Signal", payment(by=(str, ...)), {}, WRAPPERS[0])
         worker.register()
         with serving(worker):
             instance = client.start("Case")
-            for mail in {}, SENT:
+            for mail in {}, SENT, {"paid": {"cents": 5}}:
                 client.signal(instance, "mail", mail)
             until(lambda: "which Refund declares" in str(list(client.logs(instance))))
             until(lambda: client.published(instance))
@@ -419,7 +401,7 @@ if importlib.util.find_spec("sqlmodel"):
     import sqlmodel
 
     @pytest.mark.parametrize("is_typed", [True, False])
-    def test_check_warns_of_a_new_required_column(is_typed, caplog):
+    def test_check_fails_for_a_new_required_column(is_typed, caplog):
         def worker_with(*columns):
             class Table(sqlmodel.SQLModel, registry=sqlmodel.main.registry()):
                 pass
@@ -444,8 +426,7 @@ if importlib.util.find_spec("sqlmodel"):
                 until(lambda: node.client.published(instance))
             caplog.clear()
             assert (old.check(), caplog.text) == ([], "")
-            assert worker_with("unset", "tenant").check() == []
-            assert ("Row.tenant is required, but was not recorded" in caplog.text) == is_typed
+            assert "lacks the field tenant" in worker_with("unset", "tenant").check()[0].message
 
 
 @pytest.mark.parametrize("old, sent, new, is_reported", [
@@ -453,7 +434,7 @@ if importlib.util.find_spec("sqlmodel"):
     (datetime.date, datetime.date(2030, 1, 1), str, True), (str, "ab", Union[str, int], False),
     (int, 1, float, False), (str, None, str, False), (List[int], (1,), List[int], False),
 ])
-def test_check_warns_if_a_run_has_recorded_another_type_in_a_dataclass(old, sent, new, is_reported, caplog):
+def test_check_fails_if_a_run_has_recorded_another_type_in_a_dataclass(old, sent, new, is_reported):
     def worker_with(hint):
         kind = globals()["Note"] = dataclasses.make_dataclass("Note", [("text", hint)])
         kind.__module__ = __name__
@@ -471,8 +452,7 @@ def test_check_warns_if_a_run_has_recorded_another_type_in_a_dataclass(old, sent
         node.serve(worker_with(old))
         instance = node.client.start("Load")
         until(lambda: node.client.published(instance))
-        assert worker_with(new).check() == []
-        assert ("Note.text keeps its recorded" in caplog.text) == is_reported
+        assert [".text must be" in each.message for each in worker_with(new).check()] == [True] * is_reported
 
 
 def test_check_looks_inside_a_root_model(caplog):

@@ -285,16 +285,18 @@ def load_label() -> typing.Union[datetime.date, str]:
     return "2030-01-01"
 
 
-def test_values_that_lose_a_member_a_zone_or_their_type_are_reported():
+def test_values_keep_their_declared_fields_their_zone_and_their_type():
+    nine, got = datetime.time(9, tzinfo=zoneinfo.ZoneInfo("Europe/Berlin")), []
+
     async def workflow(ctx):
-        await asyncio.gather(ctx.call(load_rows), ctx.call(load_label), ctx.signal("refund", Refund))
-        await ctx.run("time", lambda: datetime.time(9, tzinfo=zoneinfo.ZoneInfo("Europe/Berlin")))
+        rows, label = await asyncio.gather(ctx.call(load_rows), ctx.call(load_label))
+        refund = await ctx.signal("refund", Refund)
+        got[:] = rows[0]["id"], label, refund, (await ctx.run("time", lambda: nine)).tzinfo
 
     instance = Simulation().start(workflow)
     instance.signal("refund", {"order": 1, "cents": 5})
     instance.result()
-    for text in ("[0].email is not a field", "as date instead of str", "refund.cents", "time zone Europe/Berlin"):
-        assert text in instance.log
+    assert got == [1, "2030-01-01", Refund(1), nine.tzinfo] and "refund.cents is not a field" in instance.log
 
 
 def test_each_simulated_run_gets_its_own_default():

@@ -1,4 +1,4 @@
-"""A model's declared fields arrive equal and in their types, or the sender refuses or warns. SEEDS=FIRST-LAST.
+"""A model's declared fields arrive equal and in their types, or the sender refuses. SEEDS=FIRST-LAST.
 
 It uses the libraries that are installed. `tools/check values` adds the newest pydantic, SQLModel, attrs and msgspec.
 """
@@ -25,14 +25,13 @@ import pydantic
 import pytest
 import sqlalchemy
 from clusterd.agent_context import AgentContext
-from clusterd.calls import encode_process_result
 from clusterd.comparison import Comparison
-from clusterd.json_text import encode
-from clusterd.roundtrip import to_checked_json, to_checked_message, to_checked_tags
-from clusterd.testing import Simulation
 from clusterd.json_text import parse_json
-from clusterd.values import from_json, from_tagged
+from clusterd.sending import pack, pack_exact, unpack, unpack_exact
+from clusterd.testing import Simulation
+from released_sdk import released  # noqa: F401
 from sqlalchemy import orm
+from support import Journal, received
 
 pytestmark = pytest.mark.filterwarnings("ignore:Pydantic serializer")
 NOON = datetime.datetime(2030, 1, 1, 12)
@@ -130,6 +129,19 @@ if importlib.util.find_spec("sqlmodel"):
         for way in WAYS:
             assert "is a row of Line with loaded relationships, which would be lost: row;" in str(way(line, Line)[0])
 
+    @pytest.mark.parametrize("way", ["as_argument", "as_result", "as_run", "as_signal"])
+    def test_a_relationship_of_the_copy_raises_and_merge_leaves_it_alone(session, way):
+        session.add(Row(id=1, lines=[Line()]))
+        session.commit()
+        got = globals()[way](session.get(Row, 1), Row)[0]
+        with pytest.raises(clusterd.Error, match="the relationship lines of this Row was not sent"):
+            got.lines
+        got.cents = 5
+        session.expunge_all()
+        merged = session.merge(got)
+        session.commit()
+        assert (merged.cents, len(merged.lines)) == (5, 1)
+
     def test_only_a_relationship_that_holds_rows_is_refused(session):
         session.add_all([Row(id=1, lines=[Line()]), Row(id=2)])
         session.commit()
@@ -220,9 +232,16 @@ def session():
 
 
 @pytest.fixture
-def earlier_sender(monkeypatch):
-    """Sends incomplete rows, as release 0.10 did and as its functions still do in a replay."""
-    monkeypatch.setattr(clusterd.roundtrip, "_refuses_rows", lambda: False)
+def stored(released):  # noqa: F811
+    """Reads a value that release 0.10 has sent, which listed the fields that it could not read."""
+    def read(value, hint):
+        return passed_on(released.json_text.encode(released.roundtrip.to_checked_json(value, Any, "it")), hint)
+
+    return read
+
+
+def passed_on(text, hint):
+    return unpack(parse_json(text), None, hint, "it")
 
 
 def committed(session, row):
@@ -244,25 +263,10 @@ def test_a_committed_row_is_loaded(session, kind, way):
 
 
 @pytest.mark.parametrize("way", WAYS)
-@pytest.mark.parametrize("kind", [*TABLES, Model])
-@pytest.mark.usefixtures("earlier_sender")
-def test_an_unreadable_field_never_gets_its_default(session, kind, way):
-    row = kind(id=7, cents=1200)
-    if kind is Model:
-        del row.cents
-    else:
-        committed(session, row).id
-        session.expire(row, ["cents"])
-        session.expunge(row)
-    got, said = way(row, kind)
-    if dataclasses.is_dataclass(kind) and way is not as_run:
-        assert f"the field cents of {kind.__name__} cannot be read" in str(got)
-        return
-    assert got.id == 7 and "cents" in said
-    with pytest.raises(Exception, match="cents"):
-        got.cents
-    got.cents = 5
-    assert got.cents == 5
+def test_a_model_with_an_unreadable_field_is_refused(way):
+    model = Model(id=7, cents=1200)
+    del model.cents
+    assert "has fields that cannot be read: cents" in str(way(model, Model)[0])
 
 
 def without_cents(session, kind, option="defer"):
@@ -270,23 +274,6 @@ def without_cents(session, kind, option="defer"):
     session.expunge_all()
     chosen = orm.defer(kind.cents) if option == "defer" else orm.load_only(kind.due)
     return session.query(kind).options(chosen).one()
-
-
-@pytest.mark.parametrize("way", WAYS)
-@pytest.mark.parametrize("kind", TABLES)
-@pytest.mark.parametrize("option", ["defer", "load_only"])
-@pytest.mark.usefixtures("earlier_sender")
-def test_a_column_that_a_query_left_out_is_not_loaded(session, kind, way, option):
-    row = without_cents(session, kind, option)
-    got, said = way(row, kind)
-    assert "cents" not in vars(row)
-    if dataclasses.is_dataclass(kind) and way is not as_run:
-        reason = said if way is as_signal else str(got)  # The wait refuses the signal, and then times out.
-        assert "lacks the field cents" in reason and "1200" not in reason and isinstance(got, Exception)
-        return
-    assert got.id == 7 and "cents" in said
-    with pytest.raises(Exception, match="cents"):
-        got.cents
 
 
 @pytest.mark.parametrize("way", WAYS)
@@ -304,7 +291,7 @@ def test_a_row_that_lacks_a_column_is_refused(session, kind, way, option):
 
 
 @pytest.mark.parametrize("kind", TABLES)
-def test_a_function_that_has_sent_an_incomplete_row_replays(session, kind, monkeypatch):
+def test_a_function_that_has_sent_an_incomplete_row_replays(session, kind):
     async def workflow(ctx) -> int:
         first = await ctx.call(count, row)
         return first + await ctx.signal("more", int)
@@ -313,27 +300,8 @@ def test_a_function_that_has_sent_an_incomplete_row_replays(session, kind, monke
         return len(given)
 
     row = without_cents(session, kind)
-    with Simulation() as simulation:
-        with monkeypatch.context() as earlier:
-            earlier.setattr(clusterd.roundtrip, "_refuses_rows", lambda: False)
-            instance = simulation.start(workflow)
-            simulation.advance(1)
-        instance.signal("more", 5)
-        assert instance.result() == 8
-
-
-@pytest.mark.parametrize("kind", TABLES)
-@pytest.mark.parametrize("step", ["none", "commit", "commit and change"][:1 if sqlalchemy.__version__ < "2" else 3])
-@pytest.mark.usefixtures("earlier_sender")
-def test_the_other_columns_of_such_a_row_are_sent(session, kind, step):
-    row = without_cents(session, kind)
-    row.state = State.PAID
-    if step != "none":
-        session.commit()
-    if step == "commit and change":
-        row.due = NOON
-    due = NOON.isoformat() if step == "commit and change" else None
-    assert as_argument(row, dict)[0] == {"id": 7, "due": due, "state": "paid"}
+    journal = Journal().operation("call", "Count").result(1, 3).operation("signal", "more").result(2, 5)
+    assert journal.replay(workflow)[0]["value"] == 8
 
 
 if hasattr(orm, "MappedAsDataclass"):
@@ -344,17 +312,17 @@ if hasattr(orm, "MappedAsDataclass"):
         due: orm.Mapped[Optional[datetime.datetime]] = orm.mapped_column(default=None)
 
     @pytest.mark.parametrize("option, is_sent", [
-        (orm.undefer(Lazy.due), True), (orm.defer(Lazy.due), True),
+        (orm.undefer(Lazy.due), True), (orm.defer(Lazy.due), False),
         (orm.defer(Lazy.cents), False), (orm.load_only(Lazy.due), False), (orm.Load(Lazy).defer("*"), False),
     ])
-    @pytest.mark.usefixtures("earlier_sender")
     def test_a_deferred_column_of_a_dataclass_is_sent_unless_its_query_left_it_out(session, option, is_sent):
         committed(session, Lazy(id=7, cents=1200))
         session.expunge_all()
         row = session.query(Lazy).options(option, orm.undefer(Lazy.id)).one()
-        assert ("cents" in received(row, Any)) == is_sent
-        session.commit()
-        assert ("cents" in received(row, Any)) == is_sent
+        for _ in range(2):
+            got = as_argument(row, dict)[0]
+            assert got == {"id": 7, "cents": 1200, "due": None} if is_sent else "without the columns" in str(got)
+            session.commit()
 
 
 class Pair(NamedTuple):
@@ -379,72 +347,45 @@ class Bag(pydantic.BaseModel):
     row: Any
 
 
-def received(value, hint):
-    """The sender does not know the receiver's type, as in a call by name."""
-    return from_json(parse_json(encode(to_checked_json(value, Any, "the value")).decode()), hint)
-
-
 @pytest.mark.parametrize("kind", TABLES)
-@pytest.mark.usefixtures("earlier_sender")
-def test_no_receiver_gets_a_default_for_a_column_that_was_left_out(session, kind):
+def test_no_receiver_gets_a_default_for_a_column_that_was_left_out(session, kind, stored):
     row = without_cents(session, kind)
     for hint in [each for each in KINDS if dataclasses.is_dataclass(each)] + [Pair]:
         for value, outer in (row, hint), (row, Optional[hint]), ({"a": [row]}, Dict[str, List[hint]]):
             with pytest.raises(TypeError, match="lacks the field cents .* its sender could not read it"):
-                received(value, outer)
+                stored(value, outer)
     with pytest.raises(TypeError, match="lacks the field cents .* its sender could not read it"):
-        received({"row": row}, Holder)
-    assert not hasattr(received(row, Model), "cents") and not hasattr(received(row, Renamed), "price")
-    assert received(row, Any) == {"id": 7, "due": None, "state": "open"} and "cents" not in vars(row)
+        stored({"row": row}, Holder)
+    assert not hasattr(stored(row, Model), "cents") and not hasattr(stored(row, Renamed), "price")
+    assert stored(row, Any) == {"id": 7, "due": None, "state": "open"} and "cents" not in vars(row)
 
 
 COPIES = [
     lambda row: row, dict, copy.deepcopy, lambda row: pickle.loads(pickle.dumps(row)),
     lambda row: {**row, "state": "open"}, lambda row: {"id": 7, **{name: row[name] for name in row if name != "id"}},
-    lambda row: from_tagged(parse_json(encode(to_checked_tags(row, {}, "the result"))), {}),
 ]
 
 
 @pytest.mark.parametrize("kind", TABLES)
 @pytest.mark.parametrize("hint", [Any, dict, Dict[str, Any], Dict[str, object], Optional[dict], Bag])
-@pytest.mark.usefixtures("earlier_sender")
-def test_a_row_without_its_type_keeps_its_list_when_it_is_copied_and_passed_on(session, kind, hint):
+def test_a_stored_row_that_lacks_a_column_is_not_passed_on(session, kind, hint, stored):
     row = without_cents(session, kind)
-    plain = received({"row": row}, Bag).row if hint is Bag else received(row, hint)
+    plain = stored({"row": row}, Bag).row if hint is Bag else stored(row, hint)
     expected = {"id": 7, "due": None, "state": "open"}
     assert type(plain) is dict and plain == expected and json.loads(json.dumps(plain)) == expected
     assert "cents" not in repr(plain)
     for make_copy in COPIES:
-        assert not hasattr(received(make_copy(plain), Model), "cents")
-    assert not hasattr(from_json(parse_json(encode_process_result(plain)), Model), "cents")
-    assert not hasattr(from_json(parse_json(encode(to_checked_json(Bag(row=plain), Bag, "it")))["row"], Model), "cents")
-    with pytest.raises(TypeError, match="lacks the field cents"):
-        received([plain], List[Price])
-    assert b"unreadable" not in encode(to_checked_json({**plain, "cents": 5}, Any, "the row"))
+        for send in lambda row: pack([row], "it"), lambda row: pack_exact(row, {}, "it"):
+            with pytest.raises(TypeError, match="belongs to a stored row that lacks cents"):
+                send(make_copy(plain))
 
 
 def test_a_child_process_sees_the_marks_of_its_input():
     received_here = parse_json('{"id":7,"$unreadable": \t ["cents"]}')
-    script = "import pickle, sys; from clusterd import marks; print(marks.without_marks(pickle.load(sys.stdin.buffer)))"
+    script = "import pickle, sys, clusterd; print(clusterd.sending.as_json(pickle.load(sys.stdin.buffer)))"
     child = subprocess.run([sys.executable, "-c", script], input=pickle.dumps(received_here), capture_output=True,
                            env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}, check=True)
     assert child.stdout == b"{'id': 7}\n"
-
-
-def test_a_workflow_without_annotations_passes_the_list_on():
-    def store(row: Model) -> bool:
-        return hasattr(row, "cents")
-
-    async def workflow(ctx, row):
-        names = await ctx.run("names", lambda: list(row))
-        changed = await ctx.run("change", lambda: {**row, "id": 8})
-        got.append((names, await ctx.call(store, row), await ctx.call(store, changed)))
-
-    got, model = [], Model(id=7)
-    del model.cents
-    result, said = simulate(workflow, got, model)
-    assert result == (["id", "due", "state"], False, False)
-    assert said.count("would arrive") == said.count("would arrive as dict instead of Model")
 
 
 def test_a_trial_accepts_a_call_that_an_earlier_release_recorded_without_the_list():
@@ -452,27 +393,25 @@ def test_a_trial_accepts_a_call_that_an_earlier_release_recorded_without_the_lis
     assert Comparison([], False).difference(recorded, b'{"args":{"row":{"id":7,"$unreadable":["cents"]}}}', 0) == ""
 
 
-def test_the_list_does_not_change_the_digest_that_a_journal_has_for_the_context_of_an_agent():
+def test_the_list_does_not_change_the_digest_that_a_journal_has_for_the_context_of_an_agent(stored):
     model = Model(id=7)
     del model.cents
-    row = received(model, Any)
+    row = stored(model, Any)
     plain = json.loads(json.dumps(row))
-    now, earlier = (AgentContext({}, print).read({"rows": [each]})["rows"] for each in (row, plain))
-    assert now.digest == earlier.digest and "cents" in now.text and "cents" not in earlier.text
+    earlier, context = AgentContext({}, print).read({"rows": [plain]})["rows"], {"rows": [row]}
+    AgentContext({}, print).apply(context, "clear", [("rows", earlier.digest, "[]", False)], 0, False)
+    assert context == {"rows": []}
 
 
 class Shelf(pydantic.BaseModel):
     rows: List[Model]
 
 
-@pytest.mark.parametrize("kind", TABLES)
-@pytest.mark.usefixtures("earlier_sender")
-def test_the_list_of_unreadable_fields_holds_after_another_language_has_passed_the_row_on(session, kind):
-    data = json.loads(encode(to_checked_json(without_cents(session, kind), Any, "the row")))
-    for got in from_json(data, Model), from_json({"rows": [data]}, Shelf).rows[0]:
-        assert got.id == 7 and not hasattr(got, "cents")
-    with pytest.raises(TypeError, match="lacks the field cents"):
-        from_json({"row": data}, Holder)
+def test_the_list_of_unreadable_fields_holds_after_another_language_has_passed_the_row_on():
+    data = {"id": 7, "$unreadable": ["cents"]}
+    for value, hint in (data, Model), ({"rows": [data]}, Shelf), ({"row": data}, Holder):
+        with pytest.raises(TypeError, match="lacks the field cents"):
+            received(value, hint)
 
 
 @pytest.mark.parametrize("kind", [kind for kind in TABLES if dataclasses.is_dataclass(kind)])
@@ -482,34 +421,19 @@ def test_a_model_does_not_load_the_column_of_a_dataclass_inside_it(session, kind
         assert "without the columns cents" in str(way(Bag(row=[row]), Bag)[0]) and "cents" not in vars(row)
 
 
-@pytest.mark.parametrize("kind", [kind for kind in TABLES if dataclasses.is_dataclass(kind)])
-@pytest.mark.usefixtures("earlier_sender")
-def test_both_ends_report_a_signal_that_lacks_a_column_of_its_type(session, kind, caplog):
-    row = without_cents(session, kind)
-    to_checked_message(row, "the signal")
-    assert f"cannot be read back as {kind.__name__}, so a receiver with that type will not get it" in caplog.text
-    assert "ignored a signal: the signal value lacks the field cents" in as_signal(row, kind)[1]
-    assert as_signal(row, Any)[0] == {"id": 7, "due": None, "state": "open"}
-
-
-def test_a_function_that_has_received_such_a_default_from_an_earlier_release_replays(monkeypatch):
+def test_a_function_that_has_received_such_a_default_from_an_earlier_release_replays():
     async def workflow(ctx) -> int:
         price = await ctx.signal("price", Price)
         return price.cents + await ctx.signal("more", int)
 
-    with Simulation() as simulation:
-        with monkeypatch.context() as earlier:
-            earlier.setattr(clusterd.records, "require_readable", lambda *_: None)
-            instance = simulation.start(workflow)
-            instance.signal("price", {"$unreadable": ["cents"]})
-            simulation.advance(1)
-        instance.signal("more", 5)
-        assert instance.result() == 5
+    journal = Journal().operation("signal", "price").result(1, {"$unreadable": ["cents"]})
+    journal.operation("run", "clusterd:defaults").operation("signal", "more")
+    journal.result(2, {"for": "1", "filled": [[[], "cents", 0]]})
+    assert journal.result(3, 5).replay(workflow)[0]["value"] == 5
 
 
 def test_a_declared_record_is_refused_only_for_an_unreadable_field_of_its_own():
-    model = Model(id=7)
-    del model.cents
+    model = parse_json('{"id":7,"due":null,"state":"open","$unreadable":["cents"]}')
     fields = "id: Number, due: Text?, state: Text"
     worker = clusterd.Worker()
     worker.process("Give")(lambda: model)
@@ -532,25 +456,8 @@ def test_a_declared_record_is_refused_only_for_an_unreadable_field_of_its_own():
                 node.client.run(name, arguments)
 
 
-@pytest.mark.parametrize("way", [as_argument, as_result, as_signal])
-@pytest.mark.parametrize("hint", [Any, dict])
-def test_a_receiver_of_plain_data_gets_only_the_fields_that_can_be_read(way, hint):
-    model = Model(id=7)
-    del model.cents
-    assert way(model, hint)[0] == {"id": 7, "due": None, "state": "open"}
-
-
-def test_the_recorded_attributes_of_a_model_are_only_its_own():
-    model = getattr(Sample, "model_construct", Sample.construct)(reads={})
-    _, members, others = to_checked_tags(model, {}, "the result")["value"]  # Release 0.8 assigns them all.
-    assert [*members, *others] == ["reads"]
-    with pytest.raises(AttributeError):
-        as_run(model, Sample)[0].tree
-
-
-def test_a_task_on_a_node_gets_only_the_fields_that_can_be_read():
-    worker, model = clusterd.Worker(), Model(id=7)
-    del model.cents
+def test_a_task_on_a_node_gets_only_the_stored_fields_that_could_be_read():
+    worker = clusterd.Worker()
 
     @worker.task
     def names(row: Any) -> List[str]:
@@ -558,7 +465,9 @@ def test_a_task_on_a_node_gets_only_the_fields_that_can_be_read():
 
     with clusterd.testing.Node() as node:
         node.serve(worker)
-        assert node.client.run(names, model) == ["id", "due", "state"]
+        body, headers = b'{"row":{"id":7,"$unreadable": \t ["cents"]}}', {"Content-Type": "application/json"}
+        started = node.client.transport.write("POST", "/v1/workflows/Names/start", body, headers)
+        assert node.client.wait(started["id"], 60) == ["id"]
 
 
 class Scores(pydantic.BaseModel):
@@ -580,9 +489,9 @@ if hasattr(pydantic, "computed_field"):
             return 2 * self.cents
 
     @pytest.mark.parametrize("way", WAYS)
-    def test_a_computed_field_does_not_become_an_extra_one_silently(way):
+    def test_a_computed_field_does_not_become_an_extra_one(way):
         got, said = way(Open(cents=3), Open)
-        assert (got == Open(cents=3)) if way is as_run else "twice would arrive as an extra field" in said
+        assert (got, got.model_extra, said) == (Open(cents=3), {}, "")
         for kind in TABLES:
             assert as_run([Open(cents=3), kind(id=1, due=NOON)], list)[0][0] == Open(cents=3)
 
@@ -616,23 +525,24 @@ def test_a_record_that_contains_itself_is_refused_with_the_reason():
     assert "the result contains itself" in str(as_run(row, Plain)[0])
     for caught in RecursionError, ValueError:  # Pydantic 2 raises the second for its models.
         with pytest.raises(caught):
-            to_checked_tags(row, {}, "the result")
+            pack_exact(row, {}, "the result")
 
 
 def test_a_field_that_is_added_later_gets_its_default():
-    got = from_json(parse_json('{"id":7,"$unreadable": \t ["cents"]}'), Model)
+    got = passed_on('{"id":7,"$unreadable": \t ["cents"]}', Model)
     assert (got.id, hasattr(got, "cents"), got.state) == (7, False, State.OPEN)
 
 
 @pytest.mark.parametrize("way", WAYS)
-def test_a_model_without_validation_keeps_what_it_was_given(way):
-    for due in NOON, NOON.isoformat():
-        assert way(Unchecked(due=due), Unchecked)[0].due == due
+def test_a_model_without_validation_keeps_what_it_was_given_or_is_refused(way):
+    assert way(Unchecked(due=NOON), Unchecked)[0].due == NOON
+    got = way(Unchecked(due=NOON.isoformat()), Unchecked)[0]
+    assert got.due == NOON.isoformat() if way is as_run else "give each field its declared type" in str(got)
 
 
 def test_what_an_earlier_release_recorded_decodes_as_before():
     data = {"due": NOON.isoformat()}
-    for got in from_json(data, Unchecked), from_tagged({"$python": f"{__name__}:Unchecked", "value": data}, {}):
+    for got in received(data, Unchecked), unpack_exact({"$python": f"{__name__}:Unchecked", "value": data}, {}):
         assert (got.id, got.due) == (0, NOON.isoformat())
 
 
@@ -654,7 +564,7 @@ def generate(chance, session, number):
     return record, fields
 
 
-def test_generated_models_arrive_equal_or_are_refused_or_warned_about(session):
+def test_generated_models_arrive_equal_or_are_refused(session):
     first, last = map(int, os.environ.get("SEEDS", "1-200").split("-"))
     equal = 0
     for seed in range(first, last + 1):
@@ -665,13 +575,7 @@ def test_generated_models_arrive_equal_or_are_refused_or_warned_about(session):
         if isinstance(got, Exception):
             continue
         got = got[0] if in_list else got
-        if "cannot be read," in said:
-            with pytest.raises(Exception, match="cents"):
-                got.cents
-        elif not said:
-            arrived = typed(got, fields)
-            if type(arrived["cents"][1]) in (numpy.int64, numpy.float64):
-                arrived["cents"] = type(got.cents.item()), got.cents
-            assert (type(got), arrived) == (type(record), fields), seed
-            equal += 1
+        arrived = typed(got, fields)
+        assert (type(got), arrived, said) == (type(record), fields, ""), seed
+        equal += 1
     assert equal > (last - first) / 5

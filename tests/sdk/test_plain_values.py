@@ -1,23 +1,21 @@
-"""Plain data takes a shorter path than other values. Generated values must fare as in 0.10. SEEDS=FIRST-LAST."""
+"""Plain data takes a shorter path than other values. Generated values must arrive equal. SEEDS=FIRST-LAST."""
 
 import collections
 import dataclasses
 import datetime
 import enum
-import json
 import os
 import random
 import threading
-from typing import Any, Dict, List, Optional
+from typing import Any
 
 import clusterd
 import pytest
-from clusterd.json_text import PlainText
+from clusterd.json_text import PlainText, encode_value, parse_json
+from clusterd.sending import pack, unpack_exact
 from clusterd.testing import Node
-from released_sdk import fate, import_release, record
+from released_sdk import fate, record, released  # noqa: F401
 from support import until
-
-RELEASE = "4c2ff201af19692556f42860ecdcc59acea81658"
 
 
 class Level(enum.IntEnum):
@@ -40,9 +38,6 @@ OTHERS = [
     datetime.date(2030, 1, 1), collections.OrderedDict(a=1), {1: 2}, {None: 1}, {Name("a"): 1}, {"\0": 1},
     {"$python": "set", "value": []},
 ]
-HINTS = [
-    Any, object, dict, list, Dict[str, Any], List[Any], List[dict], Optional[dict], Dict[str, list], Row, List[Row],
-]
 
 
 def generate(chance, depth):
@@ -59,41 +54,28 @@ def generated():
         value = generate(chance, 3)
         for _ in range(chance.randrange(96, 102) if seed % 10 == 0 else 0):  # Around the limit of 100 levels.
             value = chance.choice([[value], {"]": value}, ['"]\\', value]])
-        yield seed, value, chance.choice(HINTS)
+        yield seed, value
 
 
-@pytest.fixture(scope="module")
-def released(tmp_path_factory):
-    return import_release(RELEASE, tmp_path_factory.mktemp("sdk"))
+def test_every_program_sees_the_same_json_as_before(released):  # noqa: F811
+    for seed, value in generated():
+        before = fate(lambda: released.json_text.encode_value(released.roundtrip.to_checked_message(value, "it")))
+        now = fate(lambda: encode_value(pack(value, "it").data))
+        assert now == before or type(now) is type(before) is type, seed
 
 
-def test_values_are_written_refused_and_warned_about_as_before(released):
-    for seed, value, hint in generated():
-        for action in (
-            lambda sdk: record(sdk, value)[0],
-            lambda sdk: record(sdk, value, hint)[0],
-            lambda sdk: sdk.json_text.encode_value(sdk.roundtrip.to_checked_json(value, hint, "the value")),
-            lambda sdk: sdk.json_text.encode_value(sdk.roundtrip.to_checked_message(value, "the signal")),
-        ):
-            assert fate(clusterd, action) == fate(released, action), seed
-
-
-def test_what_the_release_has_recorded_is_decoded_as_before(released):
-    copies = 0
-    for seed, value, hint in generated():
-        text, _ = fate(released, lambda sdk: record(sdk, value)[0])
-        if not isinstance(text, bytes):
-            continue
-        for action in (
-            lambda sdk: repr(sdk.values.from_json(sdk.json_text.parse_json(text), hint)),
-            lambda sdk: repr(sdk.values.from_tagged(sdk.json_text.parse_json(text), {})),
-        ):
-            assert fate(clusterd, action) == fate(released, action), seed
-        for copy in fate(clusterd, lambda sdk: record(sdk, value)[1]._kept)[0]:
-            copies += 1
-            copy = copy.read() if type(copy) is PlainText else copy
-            assert repr(copy) == repr(released.values.from_tagged(json.loads(text), {})), seed
-    assert copies > 0
+def test_the_result_of_a_run_arrives_equal_whichever_release_has_recorded_it(released):  # noqa: F811
+    plain = 0
+    for seed, value in generated():
+        texts = [fate(lambda: record(sdk, value)[0]) for sdk in (released, clusterd)]
+        if isinstance(texts[0], bytes) and seed % 10:
+            assert isinstance(texts[1], bytes), seed
+        for text in [each for each in texts if isinstance(each, bytes)]:
+            assert unpack_exact(parse_json(text), {}) == value, seed
+        if type(texts[1]) is PlainText:
+            plain += 1
+            assert repr(texts[1].read()) == repr(value) and texts[1] == texts[0], seed
+    assert plain > 0
 
 
 def test_each_start_of_many_has_the_arguments_that_were_yielded():
@@ -140,7 +122,7 @@ def test_a_function_gets_its_own_copy_of_a_result_and_a_replay_gets_the_same(cac
             worker.stop()
             thread.join()
     assert shared == {"rows": [[1], [1]]}
-    assert [each & {"kept", "value"} for each in entries] == ([{"kept"}, {"kept"}, {"value"}] if cache else [])
+    assert [each & {"kept", "value"} for each in entries] == ([{"kept"}] * 3 if cache else [])
 
 
 @pytest.mark.parametrize("key", ["$encoded", r"\u0024encoded", r"$\u0065ncoded"])

@@ -143,10 +143,12 @@ def test_a_record_that_would_arrive_changed_is_refused_unless_it_was_sent_alread
     assert brief(Journal().operation(op, "price").result(1).replay(sender)) == [["return", None]]
 
 
-def test_a_reply_that_would_arrive_changed_gets_a_warning():
+def test_a_reply_that_would_arrive_changed_is_refused():
     async def seller(ctx):
-        (await ctx.request("price")).reply(Price(12))
+        request = await ctx.request("price")
+        try:
+            request.reply(Price(12))
+        except TypeError as error:
+            request.reply(str(error))
 
-    instance = Simulation().start(seller)
-    assert instance.request("price") == {"cents": 1200}
-    assert "warning: the reply.cents would arrive as 120000" in instance.log
+    assert "the reply.cents would arrive as 120000" in Simulation().start(seller).request("price")

@@ -13,14 +13,13 @@ import pandas
 import pydantic
 import pytest
 from clusterd import converters
-from clusterd.roundtrip import to_checked_json, to_checked_message, to_checked_tags
+from clusterd.sending import pack, pack_bare, pack_exact, unpack_exact
 from clusterd.testing import Simulation
-from clusterd.values import from_tagged
 from support import Journal
 
 SENDERS = [
-    lambda value: to_checked_json(value, Any, "it"), lambda value: to_checked_json(value, object, "it"),
-    lambda value: to_checked_message(value, "it"), lambda value: to_checked_tags(value, {}, "it"),
+    lambda value: pack(value, "it").data, lambda value: pack_bare(value, "it"),
+    lambda value: unpack_exact(pack_exact(value, {}, "it"), {}),
 ]
 
 
@@ -52,34 +51,32 @@ def test_others_are_refused(send, value):
 
 def test_a_missing_value_is_null_in_records_and_needs_an_optional_type():
     model = Model(dates=[pandas.NaT])
-    assert to_checked_message([Invoice(pandas.NaT), model], "it") == [{"paid": None}, {"dates": [None]}]
+    assert pack([Invoice(pandas.NaT), model], "it").data == [{"paid": None}, {"dates": [None]}]
     assert model.dates[0] is pandas.NaT
     with pytest.raises(TypeError, match="must be datetime, but is null"):
-        to_checked_json(pandas.NaT, datetime.datetime, "it")
+        pack(pandas.NaT, "it", datetime.datetime)
 
 
 def test_a_converter_wins(monkeypatch):
     monkeypatch.setattr(converters, "_registered", {})
     clusterd.register_converter(numpy.int64, str, numpy.int64)
     clusterd.register_converter(type(pandas.NaT), str, pandas.Timestamp)
-    assert to_checked_json([numpy.int64(7), pandas.NaT], Any, "it") == ["7", "NaT"]
-    assert from_tagged(to_checked_tags(pandas.NaT, {}, "it"), {}) is pandas.NaT
+    assert pack([numpy.int64(7), pandas.NaT], "it").data == ["7", "NaT"]
+    assert SENDERS[2](pandas.NaT) is pandas.NaT
 
 
-@pytest.mark.parametrize("kind, base", [(pandas.Timestamp, datetime.datetime), (pandas.Timedelta, datetime.timedelta)])
-def test_the_loss_of_nanoseconds_is_named(kind, base, caplog):
-    sent, where = [kind(1000), kind(1001)], kind.__name__
-    to_checked_tags(sent, {}, f"{where} result")
-    to_checked_json(sent, List[base], f"{where} argument")
-    to_checked_message(sent, f"{where} signal")
-    assert ["[1]" in each and "nanoseconds" in each for each in caplog.messages] == [True] * 3
+@pytest.mark.parametrize("send", SENDERS)
+@pytest.mark.parametrize("kind", [pandas.Timestamp, pandas.Timedelta])
+def test_the_loss_of_nanoseconds_is_refused(kind, send):
+    with pytest.raises(TypeError, match=r"it\[1\] would lose its nanoseconds"):
+        send([kind(1000), kind(1001)])
 
 
 def test_the_advice_for_the_rows_of_itertuples_works():
     row, = pandas.DataFrame({"a": [1]}).itertuples()
     with pytest.raises(TypeError, match="_asdict"):
-        to_checked_tags(row, {}, "it")
-    assert to_checked_tags(row._asdict(), {}, "it") == {"Index": 0, "a": 1}
+        pack_exact(row, {}, "it")
+    assert pack_exact(row._asdict(), {}, "it") == {"Index": 0, "a": 1}
 
 
 def test_a_workflow_gets_what_a_replay_gets():
@@ -107,6 +104,6 @@ def test_a_journal_with_the_year_1_replays():
 
 
 def test_neither_library_is_imported():
-    program = "import sys, clusterd.postgres; clusterd.values.to_json((1,)); print(*sys.modules)"
+    program = "import sys, clusterd.postgres; clusterd.writing.to_json((1,)); print(*sys.modules)"
     modules = subprocess.check_output([sys.executable, "-c", program], text=True).split()
     assert not {"numpy", "pandas", "sqlalchemy"} & set(modules)

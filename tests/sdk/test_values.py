@@ -3,7 +3,7 @@
 import dataclasses
 import datetime
 import decimal
-import json
+import enum
 import pathlib
 import random
 import threading
@@ -19,12 +19,11 @@ import pydantic
 import pytest
 import sqlalchemy
 import sqlalchemy.orm
-from clusterd import records, verdicts
-from clusterd.roundtrip import to_checked_json
+from clusterd import records
+from clusterd.sending import pack
 from clusterd.testing import Simulation
-from clusterd.json_text import encode_value, parse_json
-from clusterd.values import from_json, to_json
-from support import Journal
+from clusterd.writing import to_json
+from support import Journal, received
 
 T = TypeVar("T")
 V2 = hasattr(pydantic.BaseModel, "model_construct")
@@ -233,44 +232,57 @@ def set_fields(value):
     (Nested(), Union[int, Nested]), (Payments(**{"root" if V2 else "__root__": [Payment(cents=1)]}), Payments),
 ])
 def test_set_fields_travel_beside_the_json(value, hint, caplog):
-    text = encode_value(to_checked_json(value, hint, "it"))
-    got = from_json(parse_json(text), hint)
+    got = received(value, hint)
     assert (got, set_fields(got), caplog.text) == (value, set_fields(value), "")
-    assert json.loads(text) == to_json(value)
-    assert encode_value(from_json(parse_json(text))) == encode_value(to_json(value))
+    assert received(value) == pack(value, "it").data == to_json(value)
 
 
-def test_set_fields_that_cannot_travel_give_a_warning():
-    assert "would all arrive as set" in through_run(frozenset([Frozen()]), type=FrozenSet[Frozen])[1]
+def test_set_fields_travel_inside_a_set():
+    got, = through_run(frozenset([Frozen()]), type=FrozenSet[Frozen])[0]
+    assert records.given_fields(got) == set()
 
 
 def test_without_the_private_names_of_pydantic_a_model_is_assumed_to_validate(monkeypatch):
     model = pydantic.create_model("Plain", size=(int, 0))
-    assert not verdicts.has_validators([model])
+    assert not records.validates(model)
     monkeypatch.setattr(model, "__pydantic_decorators__" if V2 else "__validators__", None)
-    assert verdicts.has_validators([model])
+    assert records.validates(model)
 
 
 @pytest.mark.parametrize("value, hint, message", [
     ([Login(password="sesame")], Any, "the result[0].password is a secret"),
     (Login(password="sesame"), Login, "the result.password is a secret"),
-    (Hidden(pin="1234"), Any, "the result.pin would arrive as ''"),
-    (Loose(anything=Hidden(pin="1234")), Any, "the result.anything would arrive as dict instead of Hidden"),
+    (Hidden(pin="1234"), Any, "the result.pin is excluded from the JSON of its model"),
+    (Hidden(pin="1234"), Hidden, "the result.pin would arrive as ''"),
+    (Loose(anything=Hidden(pin="1234")), Any, "the result.anything.pin is excluded"),
+    (Loose(anything=Payment(cents=1)), Loose, "the result.anything would arrive as dict instead of Payment"),
+    (uuid.UUID(int=1), str, "must be str, but is the uuid"),
+    ({1: 1}, Dict[str, int], "the result['1'] must be str"),
     (rows_with_a_total(), Any, "as list instead of Rows, without total"),
     (Team(id=1), Any, "Team has no JSON form; use a dataclass, plain data or register_converter"),
     (1 + 2j, Any, "the converter for complex does not restore it"),
     (Price(100), Price, "the result.cents would arrive as 144 instead of 120"),
-    (Order(payment=CardPayment(cents=1, card="visa")), Order, "payment would arrive as Payment instead of CardPayment"),
+    *[(Order(payment=CardPayment(cents=1, card="visa")), Order, "the result.payment")] * V2,  # It omits the card.
     (Puppy("Rex", 9), Dog, "without weeks"),
-    ([Dog("Rex")], List[Union[Cat, Dog]], "the result[0] would arrive as Cat instead of Dog"),
-    (datetime.date(2030, 1, 1), Union[str, datetime.date], "as str instead of date"),
-    (Pair(datetime.date(2030, 1, 1)), Pair, "as str instead of date"),
-    (Box((1, 2)), Box[Union[List[int], Tuple[int, int]]], "the result.item would arrive as list instead of tuple"),
+    (Puppy("Rex", 9), Union[Cat, int], "but is the Puppy"),
+    ({"name": "Rex"}, Union[Cat, Dog], "fits Cat and Dog equally"),
     ({"title": "no name"}, Cat, "lacks the field name"),
 ])
 def test_a_result_that_would_change_fails_its_step_without_a_retry(value, hint, message):
     error, _ = through_run(value, type=hint)
     assert message in error.message and "sesame" not in error.message
+
+
+@pytest.mark.parametrize("value, hint", [
+    ([Dog("Rex"), Cat("Tom")], List[Union[Cat, Dog]]), (datetime.date(2030, 1, 1), Union[str, datetime.date]),
+    ("2030-01-01", Union[datetime.date, str]), (Pair(datetime.date(2030, 1, 1)), Pair), (Pair("2030-01-01"), Pair),
+    (Box((1, 2)), Box[Union[List[int], Tuple[int, int]]]), (Box({5: datetime.date(2030, 1, 1)}), Box[Any]),
+    ([Dog("Rex")], Annotated[List[Annotated[Union[Cat, Annotated[Dog, "x"]], "x"]], "x"]),
+    (Loose(anything={"x": [decimal.Decimal("1.5")]}), Loose),
+    (datetime.datetime(2030, 1, 1, tzinfo=zoneinfo.ZoneInfo("Asia/Tokyo")), datetime.datetime),
+])
+def test_the_types_say_what_the_json_leaves_open(value, hint):
+    assert repr(through_run(value, type=hint)) == repr((value, "")) and repr(received(value, hint)) == repr(value)
 
 
 @pytest.mark.parametrize("value, hint", [
@@ -288,20 +300,8 @@ def test_the_metadata_of_a_type_is_ignored(value, hint):
     test.run(workflow, value)
 
 
-@pytest.mark.parametrize("value, hint, message", [
-    ("a", Annotated[int, "x"], "must be int"),
-    ([Dog("Rex")], Annotated[List[Annotated[Union[Cat, Annotated[Dog, "x"]], "x"]], "x"], "as Cat instead of Dog"),
-])
-def test_a_type_with_metadata_is_still_checked(value, hint, message):
-    assert message in through_run(value, type=hint)[0].message
-
-
-def test_plain_json_that_its_annotation_converts_gives_a_warning():
-    for hint in Union[datetime.date, str], Union[datetime.date, Annotated[str, "x"]]:
-        got, log = through_run("2030-01-01", type=hint)
-        assert got == datetime.date(2030, 1, 1) and "would arrive as date instead of str; put str first" in log
-    got, log = through_run({1: 1}, type=Dict[str, int])
-    assert got == {"1": 1} and "would arrive with the key '1' instead of 1" in log
+def test_a_type_with_metadata_is_still_checked():
+    assert "must be int" in through_run("a", type=Annotated[int, "x"])[0].message
 
 
 @dataclasses.dataclass
@@ -310,23 +310,32 @@ class Pause:
     tokens: List[bytes]
 
 
-class PauseModel(pydantic.BaseModel):
-    length: datetime.timedelta
-    tokens: List[bytes]
+def test_a_duration_and_bytes_are_converted_between_a_dataclass_and_a_model():
+    model = pydantic.create_model("Break", length=(datetime.timedelta, ...), tokens=(List[bytes], ...))
+    model.__module__ = "billing"
+    fields = {"length": datetime.timedelta(hours=1), "tokens": [b"hi"]}
+    assert received(Pause(**fields), model) == received(fields, model) == model(**fields)
+    assert received(model(**fields), Pause) == Pause(**fields)
 
 
-@pytest.mark.parametrize("value, hint, text", [
-    (Pause(datetime.timedelta(hours=1), []), PauseModel, "it.length would arrive as datetime.timedelta(days=41"),
-    ({"length": 5, "tokens": [b"hi"]}, PauseModel, "it.tokens[0] would arrive as b'aGk=' instead of b'hi'"),
-])
-def test_a_duration_or_bytes_that_a_model_reads_differently_give_a_warning(value, hint, text, caplog):
-    to_checked_json(value, hint, "it")
-    assert text in caplog.text
+Size, Rank = (enum.Enum(name, "HIGH", module=__name__) for name in ("Size", "Rank"))
 
 
-def test_a_change_of_class_alone_gives_a_warning():
-    got, log = through_run([Name("Ada")])
-    assert got == ["Ada"] and log == "warning: the result[0] would arrive as str instead of Name\n"
+def test_a_class_is_not_taken_for_another_one_of_its_module():
+    for value, hint in (Cat("Tom"), Dog), ([Cat("Tom")], List[Optional[Dog]]), (Size.HIGH, Rank):
+        with pytest.raises(TypeError, match="must be (Dog|Rank), but is a (Cat|Size)"):
+            received(value, hint)
+    assert received(dataclasses.make_dataclass("Hound", ["name"])("Rex"), Dog) == Dog("Rex")
+
+
+@pytest.mark.filterwarnings("ignore:Pydantic serializer")
+def test_a_model_may_have_an_integer_as_the_default_of_a_decimal():
+    model = pydantic.create_model("Charge", fee=(decimal.Decimal, 0))
+    assert received(model(), model, model) == model()
+
+
+def test_equal_data_may_change_its_class():
+    assert through_run([Name("Ada")]) == (["Ada"], "")
     assert through_run({"name": "Tom"}, type=Cat) == (Cat("Tom"), "")
     assert through_run((1, 2), type=List[float]) == ([1.0, 2.0], "")
 
@@ -352,7 +361,7 @@ def test_the_results_of_steps_and_workflows_are_checked():
     assert test.steps == ["Adopt"]
 
 
-def test_a_step_without_annotations_warns_that_it_passes_plain_json():
+def test_a_step_without_annotations_gets_and_gives_the_json():
     def double(price):
         return decimal.Decimal(price) * 2
 
@@ -360,7 +369,7 @@ def test_a_step_without_annotations_warns_that_it_passes_plain_json():
         return await ctx.call(double, decimal.Decimal(2))
 
     instance = Simulation().start(workflow)
-    assert instance.result() == "4" and instance.log.count("would arrive as str instead of Decimal") == 2
+    assert instance.result() == "4"
 
 
 def walk(dog: Dog):
@@ -424,19 +433,18 @@ class Tagged(pydantic.BaseModel):
     tags: FrozenSet[Tag]
 
 
-def test_defaults_inside_a_set_are_the_same_in_every_replay_or_give_a_warning(caplog):
+def test_defaults_inside_a_set_are_the_same_in_every_replay():
     async def in_model(ctx, value: Tagged):
         ids = [each.id for each in value.tags]
         return [ids, await ctx.run("seen", lambda: ids)]
 
     async def alone(ctx, value: List[Set[Tag]]):
-        pass
+        ids = [each.id for each in value[0]]
+        return [ids, await ctx.run("seen", lambda: ids)]
 
-    ids, seen = Simulation().run(in_model, {"tags": [{}]})
-    assert ids == seen
-    for tag, warns in ({"id": str(uuid.uuid4())}, False), ({}, True):
-        Simulation().run(alone, [[tag]])
-        assert ("the defaults inside a set differ in each replay" in caplog.text) == warns
+    for workflow, data in (in_model, {"tags": [{}]}), (alone, [[{}]]):
+        ids, seen = Simulation().run(workflow, data)
+        assert ids == seen
 
 
 def test_defaults_are_recorded_only_when_they_are_new_and_needed():
@@ -448,7 +456,8 @@ def test_defaults_are_recorded_only_when_they_are_new_and_needed():
 
     complete = {"ticket": {"id": str(uuid.uuid4()), "title": "given"}}
     assert names(Journal({"ticket": {}}), after=0) == ["clusterd:defaults", "first"]
-    assert names(Journal(complete), after=0) == ["first"]
+    typed = pack({"ticket": Ticket(**complete["ticket"])}, "it")
+    assert names(Journal(typed.data, args_types=typed.types), after=0) == ["first"]
     assert names(Journal({"ticket": {}}).operation("run", "first").result(1)) == ["return"]
     unneeded = Journal(complete).operation("run", "clusterd:defaults").result(1, {"for": "start", "filled": []})
     assert names(unneeded.operation("run", "first").result(2)) == ["return"]
@@ -524,14 +533,14 @@ def generate(chance, depth):
     ])
 
 
-def test_generated_values_are_equal_or_refused_or_warned_about():
+def test_generated_values_are_equal_or_refused():
     kept = 0
     for seed in range(300):
         value, hint = generate(random.Random(seed), seed % 3)
         for options in {}, {"type": hint}:
             got, log = through_run(value, **options)
-            if not isinstance(got, clusterd.StepError) and not (options and log):
-                assert got == value, (seed, options)
+            if not isinstance(got, clusterd.StepError):
+                assert (got, log) == (value, ""), (seed, options)
                 kept += 1
     assert kept > 300
 

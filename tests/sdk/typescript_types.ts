@@ -19,7 +19,7 @@ const repeat = worker.workflow("Repeat", async (_, { name, times }) => name.repe
 const shout = worker.step("Shout", ({ name }) => name.toUpperCase(), { schema, retries: 1 });
 
 const checkout = worker.workflow("Checkout", async (ctx, { cents }: { cents: number }) => {
-  const receipt: { id: string; at: string } = await ctx.call(charge, { cents });
+  const receipt: { id: string; at: Date } = await ctx.call(charge, { cents });
   const when: Date = await ctx.run("now", async () => new Date());
   const answer: boolean | string | void = await ctx.race([
     ctx.signal("ok", { schema: z.boolean() }),
@@ -53,8 +53,8 @@ export async function misuses(ctx: Context<{ cents: number }>): Promise<unknown[
   await ctx.call(checkout, { cents: 1 });
   // @ts-expect-error: a step is not a workflow
   await client.run(charge, { cents: 1 });
-  // @ts-expect-error: a Date in a step's result arrives as a string
-  (await ctx.call(charge, { cents: 1 })).at.getTime();
+  // @ts-expect-error: a Date in a step's result stays one
+  (await ctx.call(charge, { cents: 1 })).at.toUpperCase();
   // @ts-expect-error: the result is a string
   const wrong: number = await client.run(ping);
   // @ts-expect-error: the result of a run keeps its type

@@ -24,12 +24,11 @@ from .comparison import Comparison
 from .definitions import Definition
 from .errors import MESSAGE_CHARACTERS, Blocked, Error, UnreadableValueError, storable
 from .execution import Command, Entry, Execution, replay
-from .json_text import encode, encode_plain, encode_value
-from .logs import Log, log, warn
+from .json_text import TypedText, encode, encode_packed, encode_plain, encode_value
+from .logs import Log, log
 from .middleware import around_step
 from .operations import Operation
-from .plans import encode_tagged
-from .roundtrip import to_checked_result, to_checked_tags
+from .sending import pack_exact, pack_result
 from .streams import Output, Written
 from .threads import in_thread
 from .timeouts import Timeouts
@@ -65,24 +64,15 @@ def prepare_run(execution: Execution, operation: Operation[Any], call: Call) -> 
     return functools.partial(_encode_result, execution, operation, call._kept)
 
 
-def _encode_result(execution: Execution, operation: Operation[Any], kept: list[Any], value: Any) -> bytes:
-    """Adds the value's text or a copy to `kept` if it can, which spares the cluster the outcome's JSON."""
-    if operation.hint is Any and type(value) in NUMBERS:
+def _encode_result(execution: Execution, operation: Operation[Any], kept: list[bytes], value: Any) -> bytes:
+    """Adds the value's text to `kept` if it can, which spares the cluster the outcome's JSON."""
+    if operation.hint is not Any:
+        packed = pack_result(value, operation.hint)
+        return encode_value(packed.data) if execution.is_cluster_old else encode_packed(packed)
+    if type(value) in NUMBERS:
         return encode(value)
-    if operation.hint is Any and (text := encode_plain(value)):
-        kept.append(text)
-        return text
-    if operation.hint is Any and (encoded := encode_tagged(value, execution.definition.scope)):
-        kept.append(encoded[1])
-        return encoded[0]
-
-    def warn_once(text: str) -> None:
-        if execution.is_new_warning(f"{operation.name} {text}"):
-            warn(text)
-
-    if operation.hint is Any:
-        return encode_value(to_checked_tags(value, execution.definition.scope, "the result", warn_once))
-    return encode_value(to_checked_result(value, operation.hint))
+    kept.append(encode_plain(value) or encode_value(pack_exact(value, execution.definition.scope, "the result")))
+    return kept[0]
 
 
 def _has_kept(execution: Execution, outcomes: list[Any] | None) -> bool:
@@ -299,6 +289,8 @@ class Workflows:
 
     def _with_progress(self, command: bytes, result: Result | None) -> bytes:
         """Adds how far a run has got."""
+        if isinstance(result, TypedText):
+            return b'%b,"output":%b,"types":%b}' % (command[:-1], result, result.types)
         if isinstance(result, bytes):
             return b'%b,"output":%b}' % (command[:-1], result)
         return b"%b,%b" % (command[:-1], encode(result or {"started": True})[1:])

@@ -6,16 +6,17 @@ them those values. A field that cannot be serialized, such as a client, stays as
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
 from typing import Any, Callable, Mapping, NamedTuple
 
 from . import records
 from .json_text import encode, parse_json
-from .records import TAG, UNREADABLE
-from .roundtrip import try_tags
-from .values import EXACT, from_tagged
+from .records import is_plain
+from .sending import pack_exact, unpack_exact
 
 WHOLE = ""  # The only field of a context that has none, such as a list.
+TYPED = "t"  # It begins the digest of a value that is not plain.
 
 
 class Field(NamedTuple):
@@ -37,14 +38,18 @@ def _fields(context: Any) -> Mapping[str, Any]:
     return {WHOLE: context} if is_container else {**getattr(context, "__dict__", {}), **declared}
 
 
-def _without_lists(data: Any) -> Any:
-    """Gives a dictionary that lists unreadable fields the plain form, whose digest older journals have recorded."""
-    if type(data) is list:
-        return [_without_lists(item) for item in data]
-    if type(data) is not dict:
-        return data
-    members = data["value"] if data.get(TAG) == "dict" and UNREADABLE in data else data.items()
-    return {key if isinstance(key, str) else str(key): _without_lists(item) for key, item in members}
+def _digest(text: str) -> str:
+    return hashlib.sha256(text.encode()).hexdigest()[:16]
+
+
+def _has_digest(field: Field, recorded: str) -> bool:
+    """Release 0.10 has hashed a text with tags."""
+    if field.digest == recorded or recorded.startswith(TYPED) or is_plain(field.value):
+        return field.digest == recorded
+    from .legacy import partial, tags
+    with contextlib.suppress(TypeError, ValueError, RuntimeError):
+        return _digest(encode(partial.without_lists(tags.to_json(field.value, tags.EXACT))).decode()) == recorded
+    return False
 
 
 class AgentContext:
@@ -55,9 +60,8 @@ class AgentContext:
 
     def _text(self, value: Any) -> str | None:
         try:
-            data, difference = try_tags(value, self._scope, EXACT)
-            return None if difference else encode(data).decode()
-        except (RecursionError, RuntimeError):  # It contains itself, or another tool is changing it.
+            return encode(pack_exact(value, self._scope, "the context")).decode()
+        except (TypeError, ValueError, RuntimeError):  # Another tool may also be changing it.
             return None
 
     def _field(self, value: Any) -> Field:
@@ -67,9 +71,7 @@ class AgentContext:
             public = {name: part for name, part in getattr(value, "__dict__", {}).items() if name[:1] != "_"}
             parts = (records.parts_of(value) or public).values()
             content = repr([id(value), *(self._text(part) or id(part) for part in parts)])
-        elif UNREADABLE in content:
-            content = encode(_without_lists(parse_json(content))).decode()
-        return Field(value, text, hashlib.sha256(content.encode()).hexdigest()[:16])
+        return Field(value, text, TYPED * (text is not None and not is_plain(value)) + _digest(content))
 
     def read(self, context: Any) -> Snapshot:
         return {name: self._field(value) for name, value in list(_fields(context).items())}
@@ -98,7 +100,7 @@ class AgentContext:
                 continue
             fields = _fields(context)
             now = self._field(fields[name]) if name in fields else ABSENT
-            if other or now.digest == digest:  # Otherwise it outlives the function, and has moved on.
+            if other or _has_digest(now, digest):  # Otherwise it outlives the function, and has moved on.
                 self._write(context, name, now, text, is_same_object)
 
     def _write(self, context: Any, name: str, now: Field, text: str | None, is_same_object: bool) -> None:
@@ -106,7 +108,7 @@ class AgentContext:
             if now is not ABSENT:
                 context.pop(name) if isinstance(context, dict) else delattr(context, name)
             return
-        old, new = now.value, from_tagged(parse_json(text.encode()), self._scope)
+        old, new = now.value, unpack_exact(parse_json(text.encode()), self._scope)
         in_place = is_same_object and type(old) is type(new)  # The function may hold that object in a variable.
         if in_place and records.is_record(old):
             for field, value in records.field_values(new).items():

@@ -24,14 +24,14 @@ from . import directories, error_classes, failures
 from .attempt_context import UNCHANGED, keep_decimals_or_warn, separate
 from .client import Client, File, StrPath
 from .coding import has_encoded
+from .comparison import lost_argument
 from .definitions import Definition
 from .directories import Directory
-from .differences import lost_argument
 from .errors import (
     MESSAGE_CHARACTERS, APIError, Error, NondeterminismError, NonRetryableError, RetryableError, UnreadableValueError,
     describe, leaves, storable,
 )
-from .json_text import INLINE_BYTES, VALUE_BYTES, encode
+from .json_text import INLINE_BYTES, VALUE_BYTES, TypedText, encode, encode_packed
 from .limits import enforcing
 from .logs import Log, Outbox, Public, current_log, log, step_logger
 from .middleware import around_step
@@ -39,7 +39,7 @@ from .pauses import Pauses
 from .records import ATOMS, is_plain
 from .reporting import Reporter
 from .retirement import Limits
-from .roundtrip import to_checked_json, to_checked_result, warn_of_lost_number, with_unreadable_listed
+from .sending import pack, pack_bare, pack_result
 from .signals import may_be_ctrl_c
 from .step_loop import StepLoop
 from .streams import Output, Sender, Stream
@@ -78,7 +78,7 @@ class Call:
     _chunks = Output(None)
     # Only a run has these:
     _run: Operation[Any] | None = None
-    _kept: list[Any]  # The text or a copy of its result, if the encoder has given one.
+    _kept: list[bytes]  # The text of its result, if the encoder has given one.
     _began_at = math.inf  # On the monotonic clock.
 
     def __init__(self, assignment: Mapping[str, Any], client: Client | None, output: Log | None = None) -> None:
@@ -222,6 +222,8 @@ def failure_of(error: BaseException, call: Call | None = None) -> dict[str, Any]
 
 def render(call_id: bytes, result: Result) -> bytes:
     """Takes the id as JSON."""
+    if isinstance(result, TypedText):
+        return b'{"call":%b,"output":%b,"metadata":{"types":%b}}' % (call_id, result, result.types)
     if isinstance(result, bytes):
         return b'{"call":%b,"output":%b}' % (call_id, result)
     return b'{"call":%b,%b' % (call_id, encode(result)[1:])
@@ -237,28 +239,29 @@ def convert_output(convert: Callable[[Any], bytes], output: Any) -> Result:
     return text
 
 
-def encode_step_result(definition: Definition | None, output: Any) -> bytes:
+def encode_step_result(definition: Definition | None, has_types: bool, output: Any) -> bytes:
     hint = definition.hints.get("return", object) if definition else Any
     is_simple = hint in (str, bool, float, type(None)) or (hint is int and type(output) is not float)
     # The cluster checks the simplest types, and reports a mismatch with the cause "type".
-    return encode(to_checked_json(output, hint, "the result") if is_simple else to_checked_result(output, hint))
+    packed = pack(output, "the result", hint) if is_simple else pack_result(output, hint)
+    return encode_packed(packed) if has_types and packed.types is not None else encode(packed.data)
 
 
 def encode_process_result(output: Any) -> bytes:
     """The cluster checks it against the type in the .flow file."""
-    text = encode(with_unreadable_listed(output, "the result"))
-    warn_of_lost_number(output, lambda: b"null" in text, "the result")
-    return text
+    return encode(pack_bare(output, "the result"))
 
 
 def prepare_step(definition: Definition, call: Call) -> tuple[Callable[[], Any], Callable[[Any], bytes]]:
     """Returns the function with its arguments and middleware, and the function that encodes its result."""
-    arguments = enforcing(definition.decode, data := call._assignment["input"])
-    if not (definition.takes_json or ATOMS.issuperset(map(type, data.values())) or is_plain(arguments)):
+    types = call._assignment.get("args_types")
+    arguments = enforcing(definition.decode, data := call._assignment["input"], types)
+    if not (types or definition.takes_json or ATOMS.issuperset(map(type, data.values())) or is_plain(arguments)):
         if renamed := lost_argument(data, arguments):
             call.log.warn(renamed)
     function = functools.partial(definition.function, **arguments)
-    convert: Callable[[Any], bytes] = functools.partial(encode_step_result, definition)
+    has_types = "args_types" in call._assignment
+    convert: Callable[[Any], bytes] = functools.partial(encode_step_result, definition, has_types)
     if definition.kind == "process":
         convert = encode_process_result
     return around_step(definition.middleware, call, function), convert
@@ -524,8 +527,11 @@ class Runner:
             return failure(f"this program has no function for {call.process}", retry=False)
         try:
             is_plain_input = definition.kind == "process" or "is_plain" in call._assignment
-            if not is_plain_input and has_encoded(message := {"args": call._assignment["input"]}):
+            message = {"args": call._assignment["input"], "args_types": call._assignment.get("args_types")}
+            if not is_plain_input and has_encoded(message):
                 await self.decode(message)
+                if message["args_types"]:
+                    call._assignment = {**call._assignment, "args_types": message["args_types"]}
             attempt = self._prepare(definition, call)
         except Exception as error:
             return failure_of_arguments(error, call)

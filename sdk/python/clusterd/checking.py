@@ -2,8 +2,9 @@
 
 The execution detects that, as it does for a move and for an ordinary replay. This module only reads the instance.
 
-A renamed field shows as a record that loses one member and gets a default for another. In a value that no worker has
-decoded yet, the sender may instead have added an unknown member and left out an optional one. That is only a doubt.
+A renamed field shows as a record that loses one member and gets a default for another. In JSON without types that no
+worker has decoded yet, the sender may instead have added an unknown member and left out an optional one. That is only a
+doubt.
 """
 
 from __future__ import annotations
@@ -13,11 +14,11 @@ from typing import Any, Mapping, NamedTuple
 
 from .activations import read_journal
 from .client import Client
-from .comparison import records_with_data, renamed_field
+from .comparison import ignored_member, records_with_data, renamed_field
 from .definitions import Definition
-from .differences import ignored_member
 from .errors import APIError, Blocked, UnreadableValueError, is_absent
 from .execution import replay
+from .limits import enforcing
 from .transport import with_query
 
 END = 1 << 52  # No entry of a journal comes after it.
@@ -76,13 +77,13 @@ def _check_values(client: Client, definition: Definition, row: Mapping[str, Any]
 
 def _check_arguments(client: Client, definition: Definition, row: Mapping[str, Any], found: Warnings) -> str | None:
     try:
-        data = client._coder.open({"args": row["args"]})["args"]
-        arguments = definition.decode(data)
+        sent = client._coder.open({"args": row["args"], "args_types": row.get("args_types")})
+        arguments = enforcing(definition.decode, sent["args"], sent["args_types"])
         definition.signature.bind(**arguments)
     except Exception as error:  # A validator may raise anything.
         what = "task" if definition.kind == "task" else "function"
         return f"the {what} does not accept the instance's arguments: {error}"
-    matches = records_with_data(data, arguments)
+    matches = [] if sent["args_types"] else records_with_data(sent["args"], arguments)
     if renamed := renamed_field(matches, ()):
         found.doubts.append(renamed)
     elif ignored := ignored_member(matches):

@@ -33,6 +33,9 @@ EXPOSED_LINK = ("a value with a link is so large that it is stored as a file, wh
                 "pass the link in a separate, small value")
 PARTS = ("activation", "commands", "entries", "given", "error", "failure")  # The members that hold further records.
 
+TYPES = ("types", "args_types")  # They are encrypted like values, but never go into a file.
+ENVELOPE = "envelope"  # With this parameter, the body of a start or a signal is a message with types.
+
 _ROUTE = re.compile(r"/v1/(?:(workflows)/[^/?]+/start|(instances)/[^/?]+/(?:signals|requests)/[^/?]+|[^?]*)(?:\?|$)")
 _BASE64 = re.compile("[A-Za-z0-9+/=]*")
 _HASH = re.compile("[0-9a-f]{64}")
@@ -166,6 +169,8 @@ class Coder:
                     is_done = is_wrapped and _is_encoded(holder[name])
                     holder[name] = self.list_references(holder[name]) if is_done else self.wrap(holder[name])
                 self._fit(holder, names, holder is not record)
+            for name in [each for each in TYPES if record.get(each) is not None and self.codec]:
+                record[name] = record[name] if is_wrapped and _is_encoded(record[name]) else self.wrap(record[name])
             if type(record.get("error")) is str:
                 self._seal_failure(record)
             if self.codec and "limit_by" in record:
@@ -181,6 +186,7 @@ class Coder:
             return body
         route, data = _ROUTE.match(path), parse_json(body)
         name = route and ("args" if route[1] else "value" if route[2] else None)
+        name = None if f"{ENVELOPE}=true" in path.partition("?")[2].split("&") else name
         messages = [{name: data}] if name else data if type(data) is list else [data]
         for message in messages:
             for holder, names in _groups(message) if len(body) > VALUE_BYTES and not is_wrapped else ():
@@ -260,6 +266,8 @@ class Coder:
                     holder[name] = unwrap(holder[name])
                     if name == MARKER and holder[name] is None:
                         del holder[name]
+            for name in record.keys() & TYPES:
+                record[name] = unwrap(record[name])
             if _is_encoded(details := record.get("details")) and (private := unwrap(details)) is not details:
                 del record["details"]
                 text = private.pop("error")

@@ -2,20 +2,23 @@
 
 Two calls of one step in another order match the journal by name, but each would get the result of the other.
 
-Decoding ignores a member that the class lacks, and gives a missing field its default. For a signal, the first gets a
-warning. Both in one record usually mean that a renamed field would lose its recorded value. A move and `check` refuse
-that, and a worker warns of it.
+In JSON without types, decoding ignores a member that the class lacks, and gives a missing field its default. For a
+signal, the first gets a warning. Both in one record may mean that a renamed field would lose its recorded value. A move
+and `check` refuse that, and a worker warns of it.
 """
 
 from __future__ import annotations
 
+import contextlib
+import functools
 import json
-from typing import Any, Collection, Iterable, Iterator, Mapping, NamedTuple, Sequence
+from typing import Any, Callable, Collection, Iterable, Iterator, Mapping, NamedTuple, Sequence
 
 from . import records
 from .converters import converter_for
 from .records import ATOMS, TAG, UNREADABLE, Path
 from .values import DICTIONARIES
+from .writing import to_json
 
 Entry = Mapping[str, Any]
 
@@ -77,6 +80,40 @@ def renamed_field(matches: Iterable[Match], defaulted: Collection[str]) -> str:
         if new := [field for field in absent if field in readable and field not in filled and field not in defaulted]:
             return f"{type(record).__name__} would lose the recorded field {lost[0]}, and use a default for {new[0]}"
     return ""
+
+
+@functools.lru_cache(maxsize=1024)
+def _ignored_names(kind: Any) -> dict[str, set[str]]:
+    """For each field of a model with an alias, returns its other names, under which the model does not read it."""
+    names = records.names_in_json(kind) if records.is_model(kind) else {}
+    found = {name: {key for key in keys if not records.reads_member(kind, name, key)} for name, keys in names.items()}
+    return {name: keys for name, keys in found.items() if keys}
+
+
+def ignored_member(matches: list[Match], recorded: Callable[[Path, str], bool] = lambda path, name: False) -> str:
+    """Describes a field that has its default although its JSON has a member for it, as after the field got an alias.
+
+    `recorded` tells whether a field had its default in the first delivery too. Returns "" if there is no such field.
+    """
+    for _, path, record, given, fields, _, is_decoded in matches:
+        for name, ignored in _ignored_names(kind := record.__class__).items() if is_decoded else ():
+            sent = [key for key in fields[name] if key in given]
+            if sent and ignored.issuperset(sent) and name not in records.given_fields(record):
+                if not recorded(path, name) and not _has_json(vars(record).get(name), given[sent[0]]):
+                    return f"{kind.__name__} would ignore the recorded member {sent[0]}, and use a default for {name}"
+    return ""
+
+
+def lost_argument(data: Any, arguments: Any) -> str:
+    """Describes a member that the arguments of a step or a task have lost in favor of a default, or returns ""."""
+    matches = records_with_data(data, arguments)
+    return renamed_field(matches, ()) or ignored_member(matches)
+
+
+def _has_json(value: Any, data: Any) -> bool:
+    with contextlib.suppress(Exception):  # A converter may raise anything.
+        return bool(to_json(value) == data)
+    return False
 
 
 def dropped_member(data: Any, value: Any) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import datetime
+import functools
 import inspect
 import itertools
 import os
@@ -19,13 +20,15 @@ from .calls import Call, current_call, running_call
 from .closures import Capture
 from .definitions import Arguments, Target, signal_type, target_of
 from .loop import dismiss, end_of, pass_on
-from .operations import Child, Pending, Wait, ask
+from .operations import Child, Pending, Wait, ask, message
+from .refusals import refuses
 from .requests import Request
-from .roundtrip import to_checked_json
+from .sending import pack_bare
 from .streams import Stream, Written
 from .targets import Instance, Key, Start, checked_labels, key_for_start, link_members
 from .transport import Seconds, milliseconds, timestamp
-from .values import MILLISECOND, describe_hint, to_json
+from .values import MILLISECOND, describe_hint
+from .writing import to_json
 
 if TYPE_CHECKING:
     from typing_extensions import ParamSpec
@@ -129,10 +132,14 @@ class Context:
         operation._expect(hint, f"the signal {name}" if op == "signal" else "the result")
         return operation
 
+    def _refusals(self, op: str) -> Callable[[str], Callable[[], bool]]:
+        return functools.partial(refuses, self._execution, op)
+
     def _invoke(self, op: str, target: Target, **members: Any) -> Any:
         if target.definition is not None:
             self._execution.invoked[target.name] = target.definition
-        return self._issue(op, target.name, target.result, args=target.arguments, **members)
+        members.update(self._execution.members_of(target.arguments, "args"))
+        return self._issue(op, target.name, target.result, **members)
 
     @overload
     def run(
@@ -243,7 +250,7 @@ class Context:
             timeout: The longest time for one attempt, in seconds or as a timedelta. Default: one hour.
             backoff: The delay before the first retry, which doubles up to `backoff_max`. Default: 1 s and 1 min.
             jitter: Wait a random time between 0 and that delay.
-            type: Record plain JSON and convert it to this type. Default: record the names of classes with the value.
+            type: Record the JSON and convert it to this type. Default: record the names of classes with the value.
             interruptible: A cancellation of the instance stops the attempt instead of waiting for its end.
             rate: The most attempts that may start in a period, such as "10/s", among the runs with this name in all
                 instances of this workflow.
@@ -275,8 +282,6 @@ class Context:
         for variable, _ in capture.assigned.values():
             execution.warn(f"the step {name} assigns the variable {variable}, so it shares it with the function, and a "
                            "replay, which skips the step, loses the assignment; return the value instead")
-        if type is Any:
-            operation.convert = execution.definition.from_tagged
         return operation
 
     @overload
@@ -300,7 +305,7 @@ class Context:
         Returns:
             An operation that gives the result, or raises StepError after the last attempt.
         """
-        return self._invoke("call", target_of(step, "step", args, named, self._execution.refuses))
+        return self._invoke("call", target_of(step, "step", args, named, self._refusals("call")))
 
     @overload
     def start(
@@ -383,7 +388,7 @@ class Context:
         if not all(isinstance(text, (str, type(None))) for text in (key, queue)):
             raise TypeError("the key and the queue of a child must be text")
         return self._invoke(
-            "start", target_of(workflow, "workflow", (args, *more), named, self._execution.refuses), key=key,
+            "start", target_of(workflow, "workflow", (args, *more), named, self._refusals("start")), key=key,
             queue=queue, delay_ms=optional_ms(delay), priority=priority, detached=bool(detached) or None,
             labels=checked_labels(labels) if labels else None, deadline_ms=optional_ms(deadline),
         )
@@ -462,7 +467,7 @@ class Context:
         wait._expect(type, f"the request {name}")
         return wait
 
-    def _address(self, instance: Instance, start: Start | None = None) -> dict[str, Any]:
+    def _address(self, instance: Instance, start: Start | None = None, op: str = "", name: str = "") -> dict[str, Any]:
         """Returns the members of a command that name another instance."""
         if isinstance(instance, Key):
             if not isinstance(instance.key, str) or not instance.key:
@@ -473,10 +478,12 @@ class Context:
             return {"instance_key": instance.key} if isinstance(instance, Key) else {"instance": instance}
         if unusable := sorted(start.options.keys() - {"named"}):
             raise TypeError(f"in a workflow function, Start takes no {unusable[0]}; use ctx.start for that")
-        target = target_of(start.workflow, "workflow", start.args, start.options.get("named"))
+        target = target_of(start.workflow, "workflow", start.args, start.options.get("named"),
+                           lambda _: refuses(self._execution, op, name))
         if target.definition is not None:
             self._execution.invoked[target.name] = target.definition
-        return {"instance_key": key_for_start(instance), "workflow": target.name, "args": target.arguments}
+        arguments = self._execution.members_of(target.arguments, "args")
+        return {"instance_key": key_for_start(instance), "workflow": target.name, **arguments}
 
     def send(
         self, instance: Instance, name: str, value: Any = None, *, key: Any = None, start: Start | None = None,
@@ -493,7 +500,7 @@ class Context:
         """
         if redeliver and start is None:
             raise TypeError("redeliver needs `start`, which says what to start")
-        members = {**self._address(instance, start), "value": self._execution.signal_value(name, value)}
+        members = {**self._address(instance, start, "send", name), **message(self._execution, "send", name, value)}
         return self._issue("send", name, **members, key=to_json(key), redeliver=bool(redeliver) or None)
 
     def ask(
@@ -506,7 +513,7 @@ class Context:
             An operation that gives the reply. It raises RequestError or TimeoutError as Client.request does, and
             StepError if there is no such unfinished instance.
         """
-        return ask(self._execution, self._address(instance, start), name, value, key, timeout, type)
+        return ask(self._execution, self._address(instance, start, "ask", name), name, value, key, timeout, type)
 
     def wait(self, instance: Instance, *, type: Any = Any) -> Pending[Any]:
         """Waits for the instance with this id or Key to finish. Cancelling the wait does not cancel that instance.
@@ -571,7 +578,7 @@ class Context:
         if not isinstance(name, str) or not 1 <= len(name.encode()) <= 256:
             raise ValueError(f"a published name must be text of 1 to 256 bytes, but is {name!r:.300}")
         self._execution.check_caller()
-        data = to_checked_json(value, Any, f"the published value {name}", lambda: False)  # It is for people.
+        data = pack_bare(value, f"the published value {name}", refuses(self._execution))
         self._execution.tell("publish", {"name": name, "value": data})
 
     def stream(self, name: str) -> Stream:
@@ -589,7 +596,7 @@ class Context:
             execution.check_caller()
             execution.tell("close", {"name": name})
 
-        return Stream(name, write, close)
+        return Stream(name, write, close, refuses(execution))
 
     def label(self, name: str, value: str | None) -> None:
         """Sets a label, by which Client.instances finds the instance. None removes it."""
@@ -632,4 +639,4 @@ class Context:
         Returns:
             Something to await, which never returns. Operations in `finally` blocks have no effect after this.
         """
-        return self._execution.restart(self._execution.definition.bind(args, named, self._execution.refuses))
+        return self._execution.restart(self._execution.definition.bind(args, named, lambda: not self._execution.ended))

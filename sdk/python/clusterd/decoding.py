@@ -1,118 +1,152 @@
 """Turns the data of an outcome into the value that a workflow function receives.
 
-A first delivery records the defaults that were filled in, and the verdict of validators. A replay gives the function
-the same, and reports what its present types would lose.
+A first delivery runs the program's validators. If it has converted or filled in anything, it records the result with
+the function's own types. A replay reads that record, or else the sender's types, and trusts both. It resolves what an
+edit has changed since, or blocks the instance.
 """
 
 from __future__ import annotations
 
-import functools
-from typing import TYPE_CHECKING, Any, Callable, Sequence
+from typing import TYPE_CHECKING, Any, Mapping
 
-from . import defaults, differences, limits, verdicts
-from .comparison import Entry, records_with_data, renamed_field
+from . import limits, sending
+from .comparison import ignored_member, records_with_data, renamed_field
+from .equality import require_equal
 from .errors import Blocked
-from .records import is_plain
+from .reading import Reader, fill_in, read_members, read_whole
+from .records import ATOMS, is_plain
+from .values import Refusal, is_json_type
 from .watchdog import with_own_limit
+from .writing import Loss
 
 if TYPE_CHECKING:
     from .execution import Execution
     from .operations import Operation
 
+RUN_NAME = "clusterd:defaults"  # The operation that records a first delivery.
+
+
+class Delivery:
+    """One value on its way to the function. `source` is None for the arguments."""
+
+    def __init__(self, execution: Execution, data: Any, types: Any, source: Operation[Any] | None) -> None:
+        self.execution, self.data, self.types, self.source = execution, data, types, source
+        self.where = source.where if source else "the argument "
+        known = execution.definition.hints
+        self.hints = [source.hint] if source else [hint for name, hint in known.items() if name in data]
+
+    def read(self, reader: Reader, data: Any) -> Any:
+        if self.source:
+            return read_whole(reader, data, reader.root, self.source.hint)
+        return read_members(reader, data, self.execution.definition.hints)
+
+    def first(self) -> Any:
+        reader = Reader(self.types)
+        if self.types is None and sending.has_marks(self.data):
+            from .legacy import deliveries
+            value, reader.has_converted = limits.enforcing(deliveries.decoder(self), self.data), True
+        else:
+            value = limits.enforcing(self.read, reader, self.data)
+        if reader.has_converted or (reader.has_run_code and not self._is_as_sent(value)):
+            self._record(value)
+        if self.types is None and not is_plain(value):
+            self._note_ignored(value)
+        return value
+
+    def _exact(self, value: Any) -> tuple[sending.Packed, bool]:
+        return sending.write_exact(value, None, self.source is None)
+
+    def _is_as_sent(self, value: Any) -> bool:
+        try:
+            return self._exact(value) == (self._exact(self.read(Reader(self.types, trusts=True), self.data))[0], True)
+        except Refusal:
+            return False
+
+    def _record(self, value: Any) -> None:
+        """A replay decodes again what has no exact form, such as a secret, so that must give the same."""
+        try:
+            packed, _ = self._exact(value)
+            record = {"value": packed.data, "types": packed.types}
+            copy = self.again(record)
+        except Refusal:
+            record, copy = {}, self.read(Reader(self.types), self.data)
+        try:
+            require_equal(value, copy)
+        except Loss as loss:
+            raise Refusal(f"{loss.path} cannot be recorded, and would differ in a replay") from None
+        self.execution.record_delivery(record)
+
+    def again(self, record: Mapping[str, Any] | None) -> Any:
+        if record is None or "value" not in record:
+            return self.read(Reader(self.types, trusts=record is None), self.data)
+        reader = Reader(record["types"], True, self.execution.definition.scope, self.hints)
+        value = self.read(reader, record["value"])
+        if not reader.is_whole:
+            try:
+                fill_in(value, self.read(Reader(self.types), self.data))
+            except Refusal as refusal:
+                advice = "a part of it could not be recorded, so its validators must not read the clock"
+                raise Refusal(f"{refusal.text}; {advice}").within(refusal.path) from refusal.__cause__
+        return value
+
+    def _note_ignored(self, value: Any) -> None:
+        """JSON without types does not say whether an unknown member beside a default is a field with another name."""
+        execution, matches = self.execution, records_with_data(self.data, value)
+        if renamed := renamed_field(matches, ()):
+            if execution.doubts is not None:
+                execution.doubts.append(renamed)
+            elif execution.refuses_losses:
+                raise Blocked("error", f"cannot convert {self.what}: {renamed}")
+            else:
+                execution.warn(renamed)
+        elif ignored := ignored_member(matches):
+            note(execution, ignored)
+
+    @property
+    def what(self) -> str:
+        return f"the result of {self.source.name}" if self.source else "the recorded arguments"
+
 
 @with_own_limit
-def convert(
-    execution: Execution, data: Any, decode: Callable[[Any], Any], hints: Sequence[Any] | None,
-    source: Operation[Any] | None, is_json: bool,
-) -> Any:
-    """`hints` is None for data without an annotation, and `source` for the arguments. See is_json_type."""
-    record = None if hints is None else execution.first_deliveries.pop(execution.source, None)
-    if not is_json and hints is not None:
-        decode = functools.partial(_with_limits, decode, execution.seq <= execution.after)
-    value = _decode_again(execution, data, decode, hints or (), record) if record else decode(data)
-    if is_json or (hints is None and not execution.has_journal):  # It has no fields, or is new.
-        return value
-    if source and source.op == "signal" and not record and execution.may_record_defaults():
-        if unclear := differences.ambiguity(data, value, source.hint, f"the signal {source.name}".rstrip()):
-            raise TypeError(unclear)
-    matches, declared = records_with_data(data, value), [source.hint] if source else hints or ()
-    misread = "" if hints is None else differences.lost_in_union(matches, declared)
-    if hints is not None and not record and execution.may_record_defaults():
-        _record(execution, data, value, decode, hints, bool(misread))
-    if misread and execution.seq > execution.after:
-        execution.write(misread)
-    elif misread and differences.was_read_whole(value, record or {}, hints or ()):
-        note_misfit(execution, f"in a replay, {misread}")
-    if not matches:
-        return value
-    if renamed := renamed_field(matches, [each[1] for each in record["filled"]] if record else ()):
-        if execution.doubts is not None and hints is not None and execution.seq > execution.after:
-            execution.doubts.append(renamed)
-        elif execution.refuses_losses:
-            what = "the recorded arguments" if source is None else f"the result of {source.name}"
-            raise Blocked("error", f"cannot convert {what}: {renamed}")
-        elif execution.is_new_warning(renamed):  # Also in a replay, because new code may be the cause.
-            execution.log.write(f"warning: {renamed}")
-    elif hints is None or execution.seq <= execution.after:
-        scope = execution.definition.scope
-        for found in differences.find(data, value, matches, decode, record or {}, scope, hints):
-            _note(execution, *found)
-    elif ignored := differences.ignored_member(matches):  # The sender may have used a wrong name.
-        _note(execution, ignored, fails=False)
-    return value
-
-
-def _with_limits(decode: Callable[[Any], Any], was_accepted: bool, data: Any) -> Any:
-    """Limits may choose the alternative of a union, but refuse nothing that the function has already received."""
+def convert(execution: Execution, data: Any, types: Any, source: Operation[Any] | None) -> Any:
+    """Raises TypeError if the function's type refuses a new value, and Blocked for one that was accepted before."""
+    record = execution.first_deliveries.pop(execution.source, None)
+    if record is None and types is None and (is_json_type(source.hint) if source else execution.definition.takes_json):
+        return sending.unpack(data, None, source.hint, source.where) if source else execution.definition.decode(data)
+    delivery = Delivery(execution, data, types, source)
+    is_new = record is None and execution.may_record_delivery()
+    if not is_new and ("filled" in record if record else types is None):
+        from .legacy import deliveries
+        return deliveries.convert(delivery, record)
     try:
-        return limits.enforcing(decode, data)
-    except TypeError:
-        if not was_accepted:
-            raise
-    return decode(data)
+        return delivery.first() if is_new else delivery.again(record)
+    except Refusal as refusal:
+        error = refusal.about(delivery.where)
+        raise error if is_new else Blocked("error", f"cannot convert {delivery.what}: {error}") from refusal.__cause__
 
 
-def note_misfit(execution: Execution, text: str) -> None:
-    """Reports a value that a replay has ignored or misread, although its first delivery has not recorded that."""
-    execution.misfit = text
-    _note(execution, text, fails=False)
+@with_own_limit
+def convert_exact(execution: Execution, data: Any, run: Operation[Any]) -> Any:
+    """The result of a run without `type` has its types inside, and those name its classes."""
+    if sending.is_joined(data) or is_plain(data):
+        return sending.unpack_exact(data, execution.definition.scope)
+    from .legacy import deliveries
+    return deliveries.convert_tagged(execution, data, run)
 
 
-def _note(execution: Execution, text: str, fails: bool) -> None:
+def result_of(execution: Execution, operation: Operation[Any], outcome: Mapping[str, Any]) -> Any:
+    data = outcome.get("value")
+    if operation.hint is not Any:
+        return convert(execution, data, outcome.get("types"), operation)
+    if type(data) in ATOMS or "is_plain" in outcome:
+        return data
+    return convert_exact(execution, data, operation) if operation.op == "run" else sending.as_json(data)
+
+
+def note(execution: Execution, text: str, fails: bool = False) -> None:
     if fails and execution.refuses_losses:
         raise Blocked("error", text)
     if execution.notes is not None:
         execution.notes.append(text)
     elif execution.is_new_warning(text):
         execution.log.write(f"warning: {text}")
-
-
-def _record(
-    execution: Execution, data: Any, value: Any, decode: Callable[[Any], Any], hints: Sequence[Any], is_misread: bool
-) -> None:
-    """Records the defaults of a first delivery, and the value that the validators of `hints` have accepted."""
-    scope = execution.definition.scope
-    filled = [] if is_plain(value) else defaults.filled_in(value, data, decode, scope, execution.warn)
-    if verdicts.has_validators(hints):
-        execution.record_defaults(filled, accepted=verdicts.keep(value, hints, scope))
-    elif is_misread:
-        execution.record_defaults(filled, accepted={})
-    elif filled:
-        execution.record_defaults(filled)
-
-
-def _decode_again(
-    execution: Execution, data: Any, decode: Callable[[Any], Any], hints: Sequence[Any], record: Entry
-) -> Any:
-    try:
-        value = defaults.decode_again(data, decode, record["filled"])
-    except Exception as error:
-        try:
-            return verdicts.rebuild(record.get("accepted", {}), hints, execution.definition.scope)
-        except Exception as reason:
-            raise Blocked("error", (
-                f"a value that was accepted is now refused: {error}; it cannot be rebuilt ({reason}), so deploy "
-                "types that accept it; validators must not read the clock, so compare with ctx.now() instead"
-            )) from error
-    defaults.restore(value, record["filled"], execution.definition.scope)
-    return verdicts.with_same_classes(value, record.get("accepted", {}), hints, execution.definition.scope)

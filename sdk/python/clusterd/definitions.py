@@ -27,9 +27,8 @@ from .logs import warn
 from .loop import in_workflow
 from .middleware import Middleware
 from .records import is_model
-from .roundtrip import always, to_checked_json
-from .values import from_json, to_json
-from .verdicts import all_hints
+from .sending import Packed, always, pack_arguments, unpack_arguments
+from .writing import to_json
 
 Arguments = Mapping[str, Any]
 
@@ -92,7 +91,6 @@ class Definition:
         self.name = name
         self.function = function
         self.scope: Mapping[str, Any] = getattr(inspect.unwrap(function), "__globals__", {})
-        self.from_tagged = functools.partial(values.from_tagged, scope=self.scope)
         self.settings = {key: value for key, value in (settings or {}).items() if value is not None}
         try:
             found = list(signature_of(function).parameters.values())
@@ -140,27 +138,26 @@ class Definition:
 
     @functools.cached_property
     def has_result_limits(self) -> bool:
-        return typing.Annotated in map(typing.get_origin, all_hints([self.result]))
+        return typing.Annotated in map(typing.get_origin, values.all_hints([self.result]))
 
     @functools.cached_property
     def takes_json(self) -> bool:
         """Whether its arguments consist of JSON's own types alone."""
         return all(values.is_json_type(self.hints.get(name, Any)) for name in self.signature.parameters)
 
-    def bind(self, positional: Sequence[Any], named: Arguments, refuses: Callable[[], bool] = always) -> dict[str, Any]:
-        """Returns the JSON arguments of a call. `refuses` is as for to_checked_json."""
+    def bind(self, positional: Sequence[Any], named: Arguments, refuses: Callable[[], bool] = always) -> Packed:
+        """Returns the arguments of a call. `refuses` is as for `pack`."""
         try:
             if named or len(positional) != self._positional:
                 self.signature.bind(*positional, **named)
         except TypeError as error:
             raise TypeError(f"cannot call {self.name}: {error}") from None
         given = {**{each.name: value for each, value in zip(self.parameters, positional)}, **named}
-        return _arguments(given, self.hints, object, refuses)
+        return pack_arguments(given, self.hints, refuses)
 
-    def decode(self, arguments: Arguments) -> dict[str, Any]:
+    def decode(self, arguments: Arguments, types: Any = None) -> dict[str, Any]:
         """Returns the keyword arguments for the function."""
-        hint = self.hints.get
-        return {name: from_json(data, hint(name, Any), f"the argument {name}") for name, data in arguments.items()}
+        return unpack_arguments(arguments, types, self.hints)
 
     def _members(self) -> list[dict[str, Any]]:
         members = []
@@ -201,13 +198,6 @@ class Definition:
         if self.kind == "workflow":
             offered["workflow"] = True
         return offered
-
-
-def _arguments(given: Arguments, hints: Arguments, default: Any, refuses: Callable[[], bool]) -> dict[str, Any]:
-    return {
-        name: to_checked_json(value, hints.get(name, default), f"the argument {name}", refuses)
-        for name, value in given.items()
-    }
 
 
 def guarded(function: Any) -> Any:
@@ -254,23 +244,25 @@ def definition_of(function: Any, kind: str) -> Definition:
 
 class Target(NamedTuple):
     name: str
-    arguments: dict[str, Any]
+    arguments: Packed
     result: Any
     definition: Definition | None
 
 
 def target_of(
-    target: Any, kind: str, positional: Sequence[Any], named: Arguments | None, refuses: Callable[[], bool] = always
+    target: Any, kind: str, positional: Sequence[Any], named: Arguments | None,
+    refuses: Callable[[str], Callable[[], bool]] = lambda name: always,
 ) -> Target:
     """Prepares a call of a function or a name. An Ellipsis stands for an argument that was not given."""
     positional = [value for value in positional if value is not ...]
     if not isinstance(target, str):
         definition = definition_of(target, kind)
-        return Target(definition.name, definition.bind(positional, named or {}, refuses), definition.result, definition)
+        arguments = definition.bind(positional, named or {}, refuses(definition.name))
+        return Target(definition.name, arguments, definition.result, definition)
     given = positional[0] if positional else None
     if len(positional) > 1 or not (given is None or isinstance(given, Mapping)):
         raise TypeError(f"after the name {target}, give the arguments as one dictionary")
-    return Target(target, _arguments({**(given or {}), **(named or {})}, {}, Any, refuses), Any, None)
+    return Target(target, pack_arguments({**(given or {}), **(named or {})}, {}, refuses(target)), Any, None)
 
 
 def _type(hint: Any, enclosing: tuple[Any, ...]) -> Any:

@@ -12,7 +12,6 @@ from typing import Any
 
 from . import values
 from .files import is_file_mode
-from .verdicts import field_hints
 
 
 def digest(hint: Any) -> str:
@@ -30,7 +29,7 @@ def _outline(hint: Any, seen: list[Any]) -> Any:
     if isinstance(kind, enum.EnumMeta):
         return sorted(repr(member.value) for member in typing.cast(Any, kind))
     alias = getattr(kind, "__supertype__", None) or getattr(kind, "__value__", None)
-    fields = {"": [alias]} if alias else field_hints(kind)
+    fields = {"": [alias]} if alias else values.field_hints(kind)
     fields = {name: hints for name, hints in fields.items() if not is_file_mode(kind, name)}
     if not fields:
         return getattr(kind, "__name__", type(kind).__name__), parts

@@ -16,7 +16,7 @@ import hashlib
 import weakref
 from typing import Any, Callable, Iterator, Mapping, NamedTuple, Sequence
 
-from . import asyncio_private, closing, decoding, defaults, failures
+from . import asyncio_private, closing, decoding, failures
 from .asyncio_private import running_loop
 from .calls import running_call
 from .cancellation import Cancellation
@@ -25,22 +25,19 @@ from .comparison import Comparison, dropped_member
 from .context import Context
 from .definitions import Definition
 from .errors import Blocked, NondeterminismError, describe, storable
-from .json_text import PlainText, encode, encode_value
-from .limits import enforcing
+from .json_text import PlainText, encode, encode_value, parse_json
 from .logs import Log, current_log
 from .loop import Loop, handled_error, handling, nondeterminism, note_handling
-from .messages import checked_message
 from .middleware import around_workflow
 from .mismatches import CLIENT_WRITE, calling_line, label, waiting_line
 from .operations import Operation, Wait, encode_command
-from .records import ATOMS
 from .requests import Request
 from .retrying import Aftermath
-from .roundtrip import to_checked_json
+from .sending import Packed, pack, pack_result
 from .settings import InitialDecimals
 from .streams import Written
 from .transport import milliseconds
-from .values import from_json, is_json_type
+from .values import NONE, is_json_type
 from .watchdog import Interrupted, Watch
 
 Entry = Mapping[str, Any]
@@ -58,7 +55,7 @@ class Command(NamedTuple):
 
 def _is_optional(operation: Entry) -> bool:
     """Whether a replay may skip it."""
-    return bool(operation["op"] == "changed" or (operation["op"], operation["name"]) == ("run", defaults.RUN_NAME))
+    return bool(operation["op"] == "changed" or (operation["op"], operation["name"]) == ("run", decoding.RUN_NAME))
 
 
 class Execution:
@@ -82,7 +79,7 @@ class Execution:
         self.commands: list[Command] = []
         self.open: dict[int, Operation[Any]] = {}
         self.taken: dict[int, Wait[Any]] = {}  # The waits with a signal that the function has not received.
-        self.kept: dict[int, Any] = {}  # The results of runs, from their answer until their outcome.
+        self.kept: dict[int, bytes] = {}  # The results of runs, from their answer until their outcome.
         self.abandoned: list[Wait[Any]] = []  # Those of them that it has just cancelled.
         self.withheld: list[int] = []  # The waits that have taken a signal after the function's end.
         self.stopped: set[int] = set()  # The refs of the children that it has asked to cancel.
@@ -195,8 +192,11 @@ class Execution:
         if outcome["time_ms"] > self.time_ms:
             self.time_ms = outcome["time_ms"]
         self.source = str(ref) if "ref" in outcome else outcome["type"]
-        if self.kept and (kept := self.kept.pop(ref, self)) is not self and "kept" in outcome:
-            outcome = {**outcome, "value": kept.read() if type(kept) is PlainText else kept, "is_plain": True}
+        if self.kept and (kept := self.kept.pop(ref, None)) and "kept" in outcome:
+            is_plain = type(kept) is PlainText
+            value = kept.read() if isinstance(kept, PlainText) else parse_json(kept)
+            outcome = {"seq": self.seq, "type": "result", "ref": ref, "value": value}
+            outcome = {**outcome, "is_plain": True} if is_plain else outcome
         self._started_ms = self._started_ms or self.time_ms
         self.loop.seconds = (self.time_ms - self._started_ms) / 1000
         if outcome["type"] == "cancel" and self.cancelled:
@@ -324,14 +324,14 @@ class Execution:
 
     # The function's life
 
-    def may_record_defaults(self) -> bool:
+    def may_record_delivery(self) -> bool:
         """Whether the current outcome is new, and the journal has no later operation that a replay needs."""
         return self.seq > self.after and self._optional.issuperset(self._recorded)
 
-    def record_defaults(self, filled: list[Any], **verdict: Any) -> None:
+    def record_delivery(self, members: Mapping[str, Any]) -> None:
         ref = max([self.next_ref - 1, *self._recorded]) + 1
-        output = {"for": self.source, "filled": filled, **verdict}
-        text = encode_value({"ref": ref, "op": "run", "name": defaults.RUN_NAME, "output": output})
+        output = {"for": self.source, **members}
+        text = encode_value({"ref": ref, "op": "run", "name": decoding.RUN_NAME, "output": output})
         self.commands.append(Command("defaults", ref, self.seq, text))
         self._optional.add(ref)
         self.unconfirmed.add(ref)
@@ -341,9 +341,7 @@ class Execution:
         self._first_ref = self.next_ref = start["first_ref"]
         self._seed = start["seed"]
         try:
-            hints = [hint for name, hint in self.definition.hints.items() if name in start["args"]]
-            decode, is_json = self.definition.decode, self.definition.takes_json
-            arguments = decoding.convert(self, start["args"], decode, hints, None, is_json)
+            arguments = decoding.convert(self, start["args"], start.get("args_types"), None)
             if self.is_strict:
                 self.definition.signature.bind(**arguments)
         except Blocked:
@@ -363,10 +361,10 @@ class Execution:
             try:
                 ctx = Context(self)
                 function = functools.partial(self.definition.function, ctx, **arguments)
-                value, text = self._encode_result(await around_workflow(self.definition.middleware, ctx, function))
+                members, text = self._encode_result(await around_workflow(self.definition.middleware, ctx, function))
             finally:
                 await closing.close_generators(self)
-            self._finish("return", {"value": value}, b'{"op":"return","value":%b}' % text)
+            self._finish("return", members, text)
         except (Interrupted, GeneratorExit):
             pass
         except BaseException as error:
@@ -378,13 +376,13 @@ class Execution:
                 self.fail(error)
 
     def _encode_result(self, result: Any) -> tuple[Any, bytes]:
-        """Without an annotation it is for people or other programs, so a masked secret may be intended."""
         name, hint = self.definition.name, self.definition.hints.get("return", Any)
         try:
-            value = to_checked_json(result, hint, "the result", lambda: hint not in (Any, type(None)))
-            if self.definition.has_result_limits:
-                enforcing(from_json, value, hint, "the result")
-            return value, encode_value(value)
+            checks = self.definition.has_result_limits
+            packed = pack_result(result, hint) if checks else pack(result, "the result", Any if hint is NONE else hint)
+            members = self.members_of(packed)
+            types = b',"types":%b' % encode(members["types"]) if "types" in members else b""
+            return members, b'{"op":"return","value":%b%b}' % (encode_value(packed.data), types)
         except (TypeError, ValueError, RecursionError) as error:
             raise TypeError(f"the result of {name} cannot be stored: {error}") from None
 
@@ -429,15 +427,10 @@ class Execution:
             try:
                 if refusal is not None:  # A looser type must not take what the function has done without.
                     raise TypeError(refusal)
-                value = data = outcome.get("value")
-                if operation.hint is not Any:
-                    hints = [operation.hint] if operation.op == "signal" else []
-                    is_json = is_json_type(operation.hint)
-                    value = decoding.convert(self, data, operation.convert, hints, operation, is_json)
-                elif type(data) not in ATOMS and not (operation.op == "run" and "is_plain" in outcome):
-                    value = decoding.convert(self, data, operation.convert, None, operation, operation.op != "run")
+                value, data = decoding.result_of(self, operation, outcome), outcome.get("value")
                 if isinstance(operation, Wait):
-                    if not is_json_type(operation.hint) and (lost := dropped_member(data, value)):
+                    is_loose = not outcome.get("types") and not is_json_type(operation.hint)
+                    if is_loose and (lost := dropped_member(data, value)):
                         self.warn(f"the signal {name}{lost} is not a field of its type, and was dropped")
                     self.taken[operation.ref], operation.observed = operation, operation.listeners > 0
                     operation.request = outcome.get("request")
@@ -448,14 +441,18 @@ class Execution:
             except Blocked:
                 raise
             except Exception as mistake:
-                if operation.op != "signal" or (refusal is None and (self.is_strict or outcome.get("strict"))):
+                # Only a release that records each refusal has given the cluster the type of a wait.
+                was_accepted = "accepts" in operation.recorded and self.seq <= self.after
+                is_final = self.is_strict or was_accepted or outcome.get("strict")
+                if operation.op != "signal" or (refusal is None and is_final):
                     raise Blocked("error", f"cannot convert the result of {operation.name}: {mistake}") from mistake
                 mark = "refused a request: " if "request" in outcome else "ignored a signal: "
                 self.write(f"{mark}{mistake}")
-                if refusal is None and self.may_record_defaults():
-                    self.record_defaults([], refused=storable(str(mistake), 1000))
+                if refusal is None and self.may_record_delivery():
+                    self.record_delivery({"filled": [], "refused": storable(str(mistake), 1000)})
                 elif refusal is None and self.seq <= self.after:
-                    decoding.note_misfit(self, f"the replay {mark}{mistake}")
+                    self.misfit = f"the replay {mark}{mistake}"
+                    decoding.note(self, self.misfit)
                 self.reply(outcome.get("request"), {"error": describe(mistake)["error"], "type": "TypeError"})
                 may_report = bool(operation.name) or not self.is_cluster_old
                 self._wait_again(operation, may_report and "request" not in outcome)
@@ -504,12 +501,14 @@ class Execution:
     def start_timer(self, seconds: float) -> Operation[Any]:
         return self.issue("sleep", "sleep", {"ms": milliseconds(seconds)})
 
-    def refuses(self) -> bool:
-        """Whether a value that would change is refused. Release 0.3 sent it, and its instances must replay."""
-        return not self.ended and self.changed("clusterd:refused")
+    def members_of(self, packed: Packed, name: str = "value") -> dict[str, Any]:
+        return {name: packed.data} if self.is_cluster_old else packed.members(name)
 
-    def signal_value(self, name: str, value: Any) -> Any:
-        return checked_message(self, value, f"the signal {name}", self.refuses)
+    def ahead(self) -> tuple[list[str], tuple[str, str] | None]:
+        """Returns the names of the optional operations that the journal has next, and the operation after them."""
+        ref = self._position_of_change("")
+        upcoming = (self._recorded[ref]["op"], self._recorded[ref]["name"]) if ref in self._recorded else None
+        return [self._recorded[each]["name"] for each in range(self.next_ref, ref)], upcoming
 
     def issue(
         self, op: str, name: str, members: Mapping[str, Any], kind: type[Operation[Any]] = Operation
@@ -595,12 +594,12 @@ class Execution:
         if request is not None:
             self.tell("reply", {"request": request, **members})
 
-    def restart(self, arguments: Mapping[str, Any]) -> asyncio.Future[Any]:
+    def restart(self, arguments: Packed) -> asyncio.Future[Any]:
         """Gives way to a cancellation that is about to come, so that the function can clean up."""
         self.check_caller()
         if not self.ended and not self._cancel_comes:
-            encode_value(arguments)
-            self._finish("restart", {"args": arguments})
+            encode_value(arguments.data)
+            self._finish("restart", self.members_of(arguments, "args"))
         return self.loop.create_future()
 
     def _position_of_change(self, name: str) -> int:

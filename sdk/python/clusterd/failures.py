@@ -10,8 +10,7 @@ from .errors import RequestError, SignalTimeout, StepError, WorkflowError, messa
 from .json_text import encode_value
 from .logs import warn
 from .masking import mask_json
-from .roundtrip import to_checked_json, to_checked_tags
-from .values import from_json, from_tagged
+from .sending import as_json, pack_bare, pack_exact, unpack_exact
 
 if TYPE_CHECKING:
     from .operations import Operation
@@ -28,7 +27,7 @@ def _details(error: BaseException, scope: Scope | None) -> dict[str, Any]:
         details = getattr(error, "details", None)
         if details is None or callable(details):
             return {}
-        data = to_checked_json(details, Any, "details") if scope is None else to_checked_tags(details, scope, "details")
+        data = pack_bare(details, "details") if scope is None else pack_exact(details, scope, "details")
         data = mask_json(data)
         if len(encode_value(data)) > MEMBER_BYTES:
             raise ValueError(f"they have more than {MEMBER_BYTES} bytes")
@@ -74,7 +73,7 @@ def operation_error(operation: Operation[Any], failure: Mapping[str, Any], scope
 
 def request_error(state: str, error: Mapping[str, Any], instance: int | None = None) -> RequestError:
     reason = "refused" if state == "refused" else "ended"
-    return RequestError(reason, error["message"], from_json(error.get("details")), error.get("type"), instance)
+    return RequestError(reason, error["message"], as_json(error.get("details")), error.get("type"), instance)
 
 
 def workflow_error(instance: int, state: str, text: str | None, failure: Mapping[str, Any] | None) -> WorkflowError:
@@ -90,7 +89,7 @@ def workflow_error(instance: int, state: str, text: str | None, failure: Mapping
 def step_error(step: str, failure: Mapping[str, Any], scope: Scope | None) -> StepError:
     details, cause = failure.get("details"), failure.get("cause", "error")
     with contextlib.suppress(Exception):  # Their class is gone. The error matters more.
-        details = from_json(details) if scope is None else from_tagged(details, scope)
+        details = as_json(details) if scope is None else unpack_exact(details, scope)
     traceback, classes = error_classes.split(failure.get("traceback") or "")
     error = StepError(step, failure.get("type") or cause, failure["message"], traceback, cause, details)
     if classes:

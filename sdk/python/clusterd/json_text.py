@@ -7,9 +7,9 @@ import importlib
 import json
 from typing import Any
 
-from . import marks
 from .records import is_plain, is_plain_within
-from .values import to_json
+from .sending import Packed, has_marks
+from .writing import to_json
 
 INLINE_BYTES = (8 << 20) + 1024  # The largest value_max, and the command around the value.
 VALUE_BYTES = (64 << 20) + 1024  # The same for a value that goes into a stored file.
@@ -34,10 +34,27 @@ class PlainText(bytes):
         return msgspec.decode(self) if msgspec else json.loads(self.decode())
 
 
+class TypedText(bytes):
+    """The JSON of a step's result, with the JSON of its types."""
+
+    types: bytes
+
+
+def encode_packed(packed: Packed) -> bytes:
+    text = encode_value(packed.data)
+    if packed.types is not None:
+        text = TypedText(text)
+        text.types = encode(packed.types)
+    return text
+
+
 def encode(value: Any) -> bytes:
     if type(value) is int:  # The encoder takes several times as long to set itself up.
         return b"%d" % value
-    return (marks.write(value, _encoder.encode) if marks.Marked.exists else _encoder.encode(value)).encode()
+    if has_marks(value):  # It passes on a stored value.
+        from .legacy import marks
+        return marks.write(value, _encoder.encode).encode()
+    return _encoder.encode(value).encode()
 
 
 def encode_value(value: Any) -> bytes:
@@ -89,7 +106,8 @@ def _integer(digits: str) -> int | decimal.Decimal:
 def parse_json(text: bytes | str) -> Any:
     """The holder of a link chooses some of the text, so an integer with too many digits becomes a Decimal."""
     text = text if isinstance(text, str) else text.decode()
-    if "\t" in text and marks.MARK in text:  # The search for one character is much faster.
+    if "\t" in text and " \t " in text:  # The search for one character is much faster.
+        from .legacy import marks
         return marks.read(text, parse_int=_integer)
     try:
         return json.loads(text)

@@ -7,6 +7,8 @@ import copy
 import importlib
 from typing import Annotated, Any, Callable, Sequence, TypeVar
 
+from .values import Refusal
+
 T = TypeVar("T")
 Check = Callable[[Any], Any]
 
@@ -53,8 +55,8 @@ def _make_check(kind: type, limit: Any) -> Check | None:
     return lambda value: model(value=value).value
 
 
-def check(value: Any, hint: Any, limits: Sequence[Any], where: str) -> None:
-    """Raises TypeError if a limit refuses the value, or would change it. Other metadata is ignored."""
+def check(value: Any, hint: Any, limits: Sequence[Any]) -> None:
+    """Raises Refusal if a limit refuses the value, or would change it. Other metadata is ignored."""
     if value is None or not _are_enforced.get():
         return
     try:
@@ -65,6 +67,6 @@ def check(value: Any, hint: Any, limits: Sequence[Any], where: str) -> None:
         results = [each(value) for each in _checks[key][1]]
     except Exception as error:
         reasons = [each["msg"] for each in error.errors()] if hasattr(error, "errors") else [str(error)]
-        raise TypeError(f"{where} does not pass the limit in its annotation: {'; '.join(reasons)}") from None
+        raise Refusal(f" does not pass the limit in its annotation: {'; '.join(reasons)}") from None
     if any(each is not value and each != value for each in results):
-        raise TypeError(f"the annotation of {where} would change it, which only the field of a model may do")
+        raise Refusal(" would be changed by its annotation, which only the field of a model may do")

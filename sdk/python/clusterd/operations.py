@@ -8,15 +8,16 @@ import functools
 import math
 import sys
 import types
-from typing import TYPE_CHECKING, Any, Callable, Coroutine, Generator, Mapping, TypeVar
+from typing import TYPE_CHECKING, Any, Coroutine, Generator, Mapping, TypeVar
 
 from .asyncio_private import GATHER, is_relay
 from .closures import Capture
 from .json_text import encode_value
 from .loop import Future, Task
-from .messages import checked_message
+from .refusals import refuses
+from .sending import pack
 from .transport import Seconds, milliseconds
-from .values import from_json, to_json
+from .writing import to_json
 
 if TYPE_CHECKING:
     from .execution import Execution
@@ -60,7 +61,7 @@ class Operation(Future[T]):
 
     # Without slots, each operation would grow a dictionary several times.
     __slots__ = (
-        "op", "name", "convert", "recorded", "ref", "issued_seq", "issued_ms", "cleans_up", "works", "capture",
+        "op", "name", "recorded", "ref", "issued_seq", "issued_ms", "cleans_up", "works", "capture",
         "handles", "variables", "timeout", "interruptions", "awaits_call", "_execution", "_age", "_end",
     )
 
@@ -70,6 +71,7 @@ class Operation(Future[T]):
     handles: bool  # It was issued while its task handled any exception.
     works: bool  # It is a step, or a child that is not detached.
     hint: Any = Any  # The type of its result.
+    where = "the result"  # What a refusal calls that.
     task: asyncio.Task[Any] | None = None  # The task that has last awaited a child.
     # Only a run has these:
     capture: Capture
@@ -85,7 +87,6 @@ class Operation(Future[T]):
         asyncio.Future.__init__(self, loop=execution.loop)
         self.op: str = op
         self.name: str = name
-        self.convert: Callable[[Any], Any] = from_json
         self.recorded: Mapping[str, Any] = NOT_RECORDED
         self.ref: int = 0
         self._execution = execution
@@ -93,7 +94,7 @@ class Operation(Future[T]):
     def _expect(self, hint: Any, where: str) -> None:
         """Sets the type of its result."""
         if hint is not Any:
-            self.hint, self.convert = hint, functools.partial(from_json, hint=hint, where=where)
+            self.hint, self.where = hint, where
 
     def cancel(self, msg: Any = None) -> bool:
         """Stops the operation. Returns False if its outcome has arrived already."""
@@ -195,7 +196,7 @@ class Child(Pending[T]):
         Returns:
             An operation that ends when the signal is stored, or raises StepError if the child has finished.
         """
-        members = {"child": self.ref, "value": self._execution.signal_value(name, value), "key": to_json(key)}
+        members = {"child": self.ref, **message(self._execution, "send", name, value), "key": to_json(key)}
         return self._execution.issue("send", name, members)  # type: ignore[return-value]
 
     def ask(
@@ -214,11 +215,16 @@ class Child(Pending[T]):
         return self._execution.issue("identify", "identify", {"child": self.ref})  # type: ignore[return-value]
 
 
+def message(execution: Execution, op: str, name: str, value: Any) -> dict[str, Any]:
+    """Returns the members for the value of a signal or a request."""
+    where = f"the {'signal' if op == 'send' else 'request'} {name}"
+    return execution.members_of(pack(value, where, Any, refuses(execution, op, name)))
+
+
 def ask(
     execution: Execution, target: Mapping[str, Any], name: str, value: Any, key: Any, timeout: Seconds | None, hint: Any
 ) -> Pending[Any]:
-    data = checked_message(execution, value, f"the request {name}")
-    members = {**target, "value": data, "key": to_json(key)}
+    members = {**target, **message(execution, "ask", name, value), "key": to_json(key)}
     if timeout is not None:
         members["timeout_ms"] = milliseconds(timeout)
     operation = execution.issue("ask", name, members)

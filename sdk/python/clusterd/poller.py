@@ -34,10 +34,11 @@ from .calls import Call, Result, Runner, failure, render
 from .client import Client
 from .definitions import Definition
 from .errors import APIError, UnavailableError
-from .json_text import encode, parse_json
+from .json_text import TypedText, encode, encode_packed, parse_json
 from .logs import Outbox, Public, log, print_logs
 from .pauses import Pauses
 from .retirement import Limits
+from .sending import Packed
 from .step_loop import StepLoop
 from .threads import Mailbox, in_thread
 from .timeouts import Timeouts
@@ -201,7 +202,9 @@ class Poller:
                     return self._coder.seal(dict(result))
                 if held.kind == "activation":
                     return encode(self._coder.seal(parse_json(result)))
-                return encode(self._coder.seal({"output": parse_json(result)})["output"])
+                types = {"types": parse_json(result.types)} if isinstance(result, TypedText) else {}
+                sealed = self._coder.seal({"output": parse_json(result), **types})
+                return encode_packed(Packed(sealed["output"], sealed.get("types")))
             except Exception as error:
                 if not (isinstance(error, UnavailableError) and call_id in self._held and self._stops < 2):
                     failed = failure(f"cannot encode a value: {error}", retry=not isinstance(error, ValueError))

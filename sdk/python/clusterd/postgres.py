@@ -28,11 +28,10 @@ from .errors import APIError, Error, NonRetryableError, is_absent
 from .json_text import encode, encode_value, parse_json
 from .logs import log
 from .middleware import Middleware, around_client, checked
-from .roundtrip import to_checked_tags
+from .sending import pack_exact, unpack_exact
 from .sqlalchemy_sessions import SessionConnection
 from .targets import Instance, Key
 from .transport import Interruption, Seconds, interruption, milliseconds
-from .values import from_tagged
 
 __all__ = ["AsyncDatabase", "Database", "Outbox", "UnknownOutcomeError"]
 
@@ -223,7 +222,7 @@ class _Step:
     def encode(self, value: object) -> str:
         if inspect.isawaitable(value):
             raise NonRetryableError("the function of the transaction is async; use AsyncDatabase")
-        return self.coder.wrap_text(encode_value(to_checked_tags(value, self.scope, "the result"))).decode()
+        return self.coder.wrap_text(encode_value(pack_exact(value, self.scope, "the result"))).decode()
 
     def run(self, given: Any, work: Callable[[Any], object], warnings: list[str]) -> None:
         """Runs the transaction on a session or a plain connection."""
@@ -265,7 +264,7 @@ class _Step:
     def value(self) -> Any:
         if self.result is None:
             raise NonRetryableError("the function has ended its transaction; it must not commit or roll back")
-        return from_tagged(self.coder.unwrap(parse_json(self.result)), self.scope)
+        return unpack_exact(self.coder.unwrap(parse_json(self.result)), self.scope)
 
 
 class AsyncDatabase:

@@ -7,24 +7,22 @@ only then. A column that a query has left out is not read. No other module uses 
 from __future__ import annotations
 
 import contextlib
-import contextvars
 import dataclasses
 import functools
-import inspect
 import json
 import math
-import operator
 import sys
 import typing
-from typing import Any, Callable, Collection, Iterable, Iterator, Mapping, Tuple
+from typing import Any, Collection, Iterable, Iterator, Mapping, Tuple
 
+from . import rows
 from .errors import Error
 
 Path = Tuple[Any, ...]  # The attribute names and positions that lead from a value to one of its parts.
 
 ATOMS = frozenset([type(None), str, int, bool, float])
 TAG = "$python"
-UNREADABLE = "$unreadable"  # A member beside a record's fields, which lists those that its sender could not read.
+UNREADABLE = "$unreadable"  # In this member, release 0.10 listed the fields of a record that it could not read.
 HOOKS = ("__post_init__", "model_post_init", "__get_validators__", "__get_pydantic_core_schema__")
 OWN_HOOKS = ("pydantic", f"{__package__}.")  # The modules whose hooks only check types.
 LISTS = ("__validators__", "__pre_root_validators__", "__post_root_validators__")  # In pydantic 1.
@@ -140,6 +138,15 @@ def reads_member(kind: Any, name: str, member: str) -> bool:
     return member in _first_members(alias or name) or (by_name and member == name)
 
 
+def alias_choices(kind: Any) -> dict[str, str]:
+    """The field for each name in an AliasChoices of a model."""
+    fields = model_fields(kind).items() if is_model(kind) else ()
+    return {
+        choice: name for name, field in fields
+        for choice in getattr(getattr(field, "validation_alias", None), "choices", ()) if isinstance(choice, str)
+    }
+
+
 def reads_path(kind: Any, member: str) -> bool:
     """Whether an AliasPath or AliasChoices of a model's field begins with this member."""
     fields = model_fields(kind).values() if is_model(kind) else ()
@@ -155,13 +162,6 @@ def has_discriminator(declared: Any) -> bool:
     parts = [declared, *getattr(declared, "__metadata__", ())]
     parts += declared.metadata if type(declared).__name__ == "FieldInfo" and hasattr(declared, "metadata") else ()
     return any(not isinstance(each, type) and getattr(each, "discriminator", None) for each in parts)
-
-
-def may_convert(kind: Any, name: str) -> bool:
-    """Whether a record may accept a value for this field that does not have the declared type."""
-    return is_model(kind) and (may_skip_validation(kind) or _is_decorated(kind, name, ("field_validators",)) or any(
-        each.__name__ in ("PlainValidator", "WrapValidator") for each in _annotations(kind, name)
-    ))
 
 
 def validates(kind: type) -> bool:
@@ -198,23 +198,12 @@ def _is_decorated(kind: Any, name: str, groups: tuple[str, ...]) -> bool:
 
 
 def serializes_field(kind: Any, name: str) -> bool:
-    """Whether a model declares a serializer, a JSON encoder or a serialization alias for this field."""
-    field, parts = model_fields(kind).get(name), _annotations(kind, name)
+    """Whether a model declares a serializer or a JSON encoder for this field."""
     is_new = hasattr(kind, "model_construct")
     encoders = kind.model_config.get("json_encoders") if is_new else kind.__config__.json_encoders
-    return (
-        getattr(field, "serialization_alias", None) not in (None, getattr(field, "alias", None))
-        or _is_decorated(kind, name, ("field_serializers",))
-        or any(each.__name__ in ("PlainSerializer", "WrapSerializer") or each in (encoders or ()) for each in parts)
-    )
-
-
-def validates_field(kind: Any, name: str) -> bool:
-    """Whether a validator of the field or of its whole model may change it when it is read."""
-    return bool(
-        _is_decorated(kind, name, DECORATORS) or any(map(validates, _annotations(kind, name))) or _has_hooks(kind)
-        or getattr(model_fields(kind).get(name), "class_validators", None)
-        or any(getattr(kind, each, None) for each in LISTS if "root" in each)
+    return _is_decorated(kind, name, ("field_serializers",)) or any(
+        each.__name__ in ("PlainSerializer", "WrapSerializer") or each in (encoders or ())
+        for each in _annotations(kind, name)
     )
 
 
@@ -227,47 +216,84 @@ def read_model(kind: Any, text: str) -> Any:
     return (getattr(kind, "model_validate_json", None) or kind.parse_raw)(text)
 
 
-def is_ordinary_model(kind: Any) -> bool:
-    """Whether it validates its fields, has nothing but those, and leaves their JSON to pydantic."""
-    if hasattr(kind, "model_construct"):
-        writers = kind.model_dump_json, kind.model_dump
-        decorators = kind.__pydantic_decorators__
-        has_own_json = decorators.computed_fields or decorators.model_serializers
-    else:
-        writers, has_own_json = (kind.json, kind.dict), kind.__config__.json_dumps is not json.dumps
-    return not (
-        has_own_json or may_skip_validation(kind) or kind.__private_attributes__ or excluded_fields(kind)
-        or any(not each.__module__.startswith("pydantic") for each in writers)
-        or any(serializes_field(kind, name) for name in model_fields(kind))
-    )
+def whole_hint(field: Any) -> Any:
+    """Pydantic 1 keeps it apart from the annotation that a field may be None."""
+    return typing.Optional[field_hint(field)] if getattr(field, "allow_none", False) else field_hint(field)
 
 
-def is_ordinary_dataclass(kind: Any) -> bool:
-    """Whether its constructor takes all its fields and checks none, and reading them runs no code."""
-    if not dataclasses.is_dataclass(kind) or _has_hooks(kind) or kind.__getattribute__ is not object.__getattribute__:
-        return False
-    return all(
-        field.init and (not _has_descriptor(kind, field.name) or inspect.ismemberdescriptor(getattr(kind, field.name)))
+def model_default(kind: Any, name: str) -> Any:
+    field = model_fields(kind)[name]
+    return field.get_default(call_default_factory=True) if hasattr(kind, "model_construct") else field.get_default()
+
+
+def allows_extras(kind: Any) -> bool:
+    extra = kind.model_config.get("extra") if hasattr(kind, "model_construct") else kind.__config__.extra
+    return bool(extra == "allow")
+
+
+def runs_code(kind: Any) -> bool:
+    """Whether building a record may run code of the program, or of an ORM."""
+    if is_model(kind):
+        parts = {each for name in model_fields(kind) for each in _annotations(kind, name)}
+        return bool(kind.__private_attributes__ or may_skip_validation(kind) or any(map(validates, [kind, *parts])))
+    is_generated = getattr(getattr(kind.__init__, "__code__", None), "co_filename", "") == "<string>"
+    return _has_hooks(kind) or not is_generated or hasattr(kind, "_sa_class_manager") or any(
+        not field.init or (_has_descriptor(kind, field.name) and field.name not in getattr(kind, "__slots__", ()))
         for field in dataclasses.fields(kind)
     )
 
 
-def _fields_and_extras(model: Any) -> Mapping[str, Any]:
-    fields: dict[str, Any] = model.__dict__
-    return {**fields, **extras} if (extras := model.__pydantic_extra__) else fields
+@functools.lru_cache(maxsize=1024)
+def _input_names(kind: Any) -> dict[str, str]:
+    """The member from which a model reads each field, as far as that is not the field's name."""
+    return {
+        name: _first_members(getattr(field, "validation_alias", None) or field.alias)[0]
+        for name, field in model_fields(kind).items() if not reads_member(kind, name, name)
+    }
 
 
-def model_readers(kind: Any) -> tuple[Callable[[Any], Mapping[str, Any]], Callable[[Any], set[str]]]:
-    """Returns faster forms of `field_values` and `given_fields` for an ordinary model."""
-    if hasattr(kind, "model_construct"):
-        return _fields_and_extras, operator.attrgetter("__pydantic_fields_set__")
-    return vars, operator.attrgetter("__fields_set__")
+def validated_model(kind: Any, fields: Mapping[str, Any]) -> Any:
+    """`fields` has the values of the fields by their names, and any other members."""
+    if names := _input_names(kind):
+        fields = {names.get(name, name): part for name, part in fields.items()}
+    if may_skip_validation(kind) or [] in names_in_json(kind).values():
+        return kind(**fields)
+    return (getattr(kind, "model_validate", None) or kind.parse_obj)(fields)
 
 
-def attributes_of(record: Any) -> Mapping[str, Any]:
-    """All attributes of an ordinary dataclass, whether it keeps them in slots or not."""
-    kind: Any = type(record)
-    return {**{name: getattr(record, name) for name in _dataclass_fields(kind)}, **getattr(record, "__dict__", {})}
+def unvalidated_model(kind: Any, fields: Mapping[str, Any]) -> Any:
+    if hasattr(kind, "_sa_class_manager"):  # Only the constructor gives a table of SQLModel its state.
+        return kind(**fields)
+    return (getattr(kind, "model_construct", None) or kind.construct)(**fields)
+
+
+@functools.lru_cache(maxsize=1024)
+def _state_of(kind: Any) -> tuple[bool, bool]:
+    return hasattr(kind, "model_construct"), allows_extras(kind)
+
+
+def bare_model(kind: Any, fields: dict[str, Any]) -> Any:
+    """Builds a model as unpickling does. All of `fields` count as set."""
+    model, (is_new, has_extras) = object.__new__(kind), _state_of(kind)
+    if not is_new:
+        model.__setstate__({"__dict__": fields, "__fields_set__": set(fields)})
+        return model
+    given = set(fields)
+    extras = {name: fields.pop(name) for name in list(fields) if name not in model_fields(kind)} if has_extras else None
+    model.__setstate__({
+        "__dict__": fields, "__pydantic_fields_set__": given, "__pydantic_extra__": extras,
+        "__pydantic_private__": {} if kind.__private_attributes__ else None,
+    })
+    return model
+
+
+def with_fields(model: Any, fields: Mapping[str, Any]) -> Any:
+    """Replaces fields and extra members without validation."""
+    extras, known = getattr(model, "model_extra", None), model_fields(type(model))
+    for name, part in fields.items():
+        (vars(model) if name in known or extras is None else extras)[name] = part
+    given_fields(model).update(fields)
+    return model
 
 
 def given_fields(model: Any) -> set[str]:
@@ -300,49 +326,6 @@ class LeftOutError(Error):
     """Stands for the value of a column that the program chose not to load."""
 
 
-def is_row(record: Any) -> bool:
-    return "_sa_instance_state" in getattr(record, "__dict__", {})
-
-
-def _left_out_columns(record: Any) -> Collection[str]:
-    """Returns the columns that the query of a SQLAlchemy row has left out. Reading one would load it."""
-    state = getattr(record, "__dict__", {}).get("_sa_instance_state")
-    if state is None or state.key is None:
-        return ()
-    if state.expired and state.load_options and (session := state.session) is not None:
-        # After a commit, reading any column loads them all. Only a refresh repeats the options of the query.
-        with contextlib.suppress(Exception):  # Reading a column will raise it again.
-            if session.autoflush:
-                session.flush()
-            if not session.dirty:  # A refresh would discard the changes.
-                session.refresh(record)
-    by_class = is_model(type(record))  # A dataclass needs all its fields, so only a query can leave one out.
-    return [
-        column.key for column in state.mapper.column_attrs if column.key not in vars(record).keys() and (
-            column.key in state.callables or column.deferred and (
-                by_class and column.key not in state.expired_attributes or _query_defers(state, column)
-            )
-        )
-    ]
-
-
-def loaded_relationships(record: Any, fields: Collection[str]) -> list[str]:
-    """Returns the relationships of a SQLAlchemy row that hold other rows, and are not among its `fields`."""
-    state = getattr(record, "__dict__", {}).get("_sa_instance_state")
-    names = [name for name in state.mapper.relationships.keys() if name not in fields] if state else []
-    return [name for name in names if vars(record).get(name) not in (None, [], {}, set())]
-
-
-def _query_defers(state: Any, column: Any) -> bool:
-    """If the class defers a column too, only the options of the query tell. SQLAlchemy 1.4 does not keep those."""
-    for element in (each for option in state.load_options for each in getattr(option, "context", None) or ()):
-        if ("deferred", True) in (getattr(element, "strategy", None) or ()):
-            entity, target = element.path.path[-2:]
-            if target is column or (isinstance(target, str) and state.mapper.isa(entity.mapper)):  # A str is "*".
-                return True
-    return False
-
-
 def read_fields(record: Any) -> tuple[dict[str, Any], dict[str, Exception]]:
     """Returns the value of each field that can be read, and the error of each other one."""
     kind: Any = type(record)
@@ -359,7 +342,7 @@ def read_fields(record: Any) -> tuple[dict[str, Any], dict[str, Exception]]:
         found.update(getattr(record, "model_extra", None) or {})
     else:
         known = _dataclass_fields(kind)
-    left_out = _left_out_columns(record)
+    left_out = rows.left_out_columns(record, _is_model(kind))
     for name in known:
         try:
             if name in left_out:
@@ -373,58 +356,6 @@ def read_fields(record: Any) -> tuple[dict[str, Any], dict[str, Exception]]:
 
 def field_values(record: Any) -> dict[str, Any]:
     return read_fields(record)[0]
-
-
-def unreadable_fields(record: Any) -> list[str]:
-    return [name for name in read_fields(record)[1] if name not in excluded_fields(type(record))]
-
-
-class _Incomplete(dict[str, Any]):
-    """The `__dict__` of a record with unreadable fields. An ORM would give None for an attribute that is not in it."""
-
-    lacking: Collection[str] = ()
-
-    def __contains__(self, name: object) -> bool:
-        if name in self.lacking and name not in self.keys():
-            raise Error(f"the field {name} cannot be read, because its sender could not read it either")
-        return name in self.keys()
-
-
-def listed_fields(kind: Any, data: Mapping[str, Any]) -> list[str]:
-    """Returns the fields of a record or named tuple that the JSON of a value lacks, and lists as unreadable."""
-    listed = data.get(UNREADABLE)
-    if type(listed) is not list:
-        return []
-    known = names_in_json(kind) if _is_record(kind) else {name: [name] for name in getattr(kind, "_fields", ())}
-    return [
-        name for name, keys in known.items()
-        if any(key in listed for key in keys) and not any(key in data for key in keys)
-    ]
-
-
-# In a replay, this names the fields whose defaults the journal has recorded. Release 0.9 gave a default to an
-# unreadable field, and such a journal must still replay.
-recorded_defaults: contextvars.ContextVar[Collection[str]] = contextvars.ContextVar("recorded_defaults", default=())
-
-
-def require_readable(kind: Any, data: Mapping[str, Any], where: str) -> None:
-    """Only a model can exist without a field. Any other class would give the field its default."""
-    if names := [name for name in listed_fields(kind, data) if name not in recorded_defaults.get()]:
-        raise TypeError(f"{where} lacks the field {names[0]} of {kind.__name__}, because its sender could not read it")
-
-
-def make_unreadable(record: Any, names: Collection[str]) -> None:
-    """Removes fields, so that reading one raises an error instead of giving a default."""
-    for name in names:
-        if name in getattr(record, "__dict__", {}).keys():
-            del vars(record)[name]
-        else:
-            with contextlib.suppress(Exception):  # It may be in a slot.
-                object.__delattr__(record, name)
-    if hasattr(record, "__dict__") and any(_has_descriptor(type(record), name) for name in names):
-        attributes = _Incomplete(vars(record))
-        attributes.lacking = names
-        object.__setattr__(record, "__dict__", attributes)
 
 
 @functools.lru_cache(maxsize=1024)
@@ -470,18 +401,6 @@ def assign(record: Any, name: str, value: Any) -> None:
         object.__setattr__(record, name, value)
 
 
-def blank_model(kind: Any, fields: Mapping[str, Any]) -> Any:
-    """Builds a model without its validators. Fields that the class has gained since get their defaults."""
-    model = (getattr(kind, "model_construct", None) or kind.construct)()
-    extra = getattr(model, "model_extra", None)
-    known = model_fields(kind)
-    defaults = {name: vars(model).pop(name) for name in known if name in vars(model).keys()}
-    vars(model).update({name: fields.get(name, defaults.get(name)) for name in known if name in {**defaults, **fields}})
-    (vars(model) if extra is None else extra).update({name: fields[name] for name in fields if name not in known})
-    given_fields(model).update(fields)
-    return model
-
-
 def generic_parts(kind: Any) -> tuple[Any, tuple[Any, ...]]:
     """Splits a model such as Page[Item] into Page and (Item,). Any other class has no arguments."""
     if "[" not in kind.__name__:
@@ -496,6 +415,19 @@ def parts_of(value: Any) -> Mapping[Any, Any]:
     if isinstance(value, (list, tuple, dict)):
         return dict(enumerate(value.values() if isinstance(value, dict) else value))
     return field_values(value) if is_record(value) else {}
+
+
+def parts_with_data(value: Any, data: Any) -> tuple[Any, dict[Any, tuple[Any, str]]]:
+    """Returns what `data` stands for, and for each of its names or positions that part and the name of its field."""
+    if not is_record(value):
+        parts, keys = parts_of(value).values(), data if type(data) is dict else range(len(data))
+        return value, {key: (part, "") for key, part in zip(keys, parts)} if len(parts) == len(data) else {}
+    known = names_in_json(value.__class__)
+    if [] in known.values():  # A root model has no object of its own.
+        return parts_with_data(getattr(value, *known), data)
+    names = {**dict(zip(known, known)), **{alias: name for name, keys in known.items() for alias in keys[1:]}}
+    fields = vars(value) if is_model(type(value)) else field_values(value)
+    return value, {key: (fields.get(names[key]), names[key]) for key in data if type(data) is dict and key in names}
 
 
 def walk(value: Any, path: Path = ()) -> Iterator[tuple[Path, Any]]:

@@ -8,7 +8,8 @@ from .errors import MESSAGE_CHARACTERS, Error, storable
 from .failures import MEMBER_BYTES
 from .json_text import encode_value
 from .masking import mask_json
-from .roundtrip import to_checked_json, to_checked_message
+from .refusals import refuses
+from .sending import pack, pack_bare
 
 if TYPE_CHECKING:
     from .execution import Execution
@@ -35,14 +36,14 @@ class Request(Generic[T]):
         """Gives the caller its result.
 
         Raises:
-            TypeError: The value has no JSON form.
+            TypeError: The value has no JSON form, or would arrive changed.
             Error: The request has been replied to or refused already.
         """
-        self._answer({"value": to_checked_message(value, "the reply", refuses_model=lambda: False)})
+        self._answer(self._execution.members_of(pack(value, "the reply", Any, refuses(self._execution))))
 
     def refuse(self, message: str, details: Any = None) -> None:
         """Raises RequestError in the caller, with this message and these details. It raises as `reply` does."""
-        data = mask_json(to_checked_json(details, Any, "details"))
+        data = mask_json(pack_bare(details, "details", refuses(self._execution)))
         if len(encode_value(data)) > MEMBER_BYTES:
             raise ValueError(f"the details of a refusal have more than {MEMBER_BYTES} bytes")
         refusal = {"error": storable(str(message), MESSAGE_CHARACTERS) or "the request was refused"}

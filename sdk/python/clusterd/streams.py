@@ -15,7 +15,7 @@ from typing import Any, Callable, Iterator, NamedTuple
 from .coding import Coder
 from .errors import Error, NonRetryableError, UnavailableError
 from .json_text import encode, encode_value, parse_json
-from .roundtrip import to_checked_json
+from .sending import always, pack_bare
 from .threads import Mailbox, in_thread
 from .transport import Transport
 
@@ -42,7 +42,10 @@ class Chunk(NamedTuple):
 class Stream:
     """A named sequence of chunks that belongs to an instance. Clients read it with Client.stream."""
 
-    def __init__(self, name: str, write: Callable[[str, bytes], None], close: Callable[[], None] | None = None) -> None:
+    def __init__(
+        self, name: str, write: Callable[[str, bytes], None], close: Callable[[], None] | None = None,
+        refuses: Callable[[], bool] = always,
+    ) -> None:
         if not isinstance(name, str) or not 1 <= len(name.encode()) <= NAME_BYTES or "\0" in name:
             raise NonRetryableError(
                 f"the name of a stream must be text of 1 to {NAME_BYTES} bytes, but is {name!r:.200}"
@@ -50,6 +53,7 @@ class Stream:
         self._name = name
         self._write = write
         self._close = close
+        self._refuses = refuses
 
     def write(self, value: Any) -> None:
         """Appends a chunk, without waiting for the cluster.
@@ -58,7 +62,7 @@ class Stream:
             TypeError: The value has no JSON form.
             NonRetryableError: It has more than 256 KiB, or the stream is full or closed.
         """
-        text = encode_value(value if type(value) is str else to_checked_json(value, Any, "the chunk"))
+        text = encode_value(value if type(value) is str else pack_bare(value, "the chunk", self._refuses))
         if len(text) > CHUNK_BYTES:
             raise NonRetryableError(f"a chunk may have {CHUNK_BYTES} bytes, but this one has {len(text)}; divide it")
         self._write(self._name, text)

@@ -6,7 +6,7 @@ import re
 from typing import Any, Awaitable, Callable, Mapping, NamedTuple, Union
 
 from .transport import Seconds, duration
-from .values import to_json
+from .writing import to_json
 
 LABEL_NAME = re.compile(r"[A-Za-z0-9_./:-]{1,64}")
 LABEL_BYTES = 256

@@ -10,8 +10,9 @@ import {
   type ListOptions,
   type StartManyOptions,
 } from "./options.js";
+import { membersOf } from "./packed.js";
 import { generatedKey, route, withQuery, type Transport } from "./transport.js";
-import { pack, type Warn } from "./values.js";
+import { encode, pack } from "./values.js";
 
 const BATCH_STARTS = 1000;
 const BATCH_CHARACTERS = 1 << 20; // After which a request takes no further start.
@@ -61,7 +62,6 @@ export async function bulk(
   action: BulkAction,
   filter: ListOptions,
   options: BulkOptions,
-  warn: Warn,
 ): Promise<BulkResult> {
   checkOptions(`bulk("${action}")`, options, ["progress", "everything", ...(OPTIONS[action] ?? [])]);
   checkFilter("bulk()", filter);
@@ -69,7 +69,9 @@ export async function bulk(
   if (!options.everything && Object.values(query).every((value) => value === undefined))
     throw new TypeError("bulk() needs a filter, or the option everything");
   if (action === "signal" && !options.signal) throw new TypeError('bulk("signal") needs the option signal');
-  const body = pack({ ...options.signal, from: options.fromRef, force: options.force }, "the signal", warn);
+  const { value, ...signal } = options.signal ?? {};
+  const members = encode({ ...signal, from: options.fromRef, force: options.force }, "the signal");
+  const body = options.signal ? `${members.slice(0, -1)},${membersOf("value", pack(value, "the signal"))}}` : members;
   const headers = idempotency(action === "signal" ? (options.idempotencyKey ?? generatedKey()) : undefined);
   const result: BulkResult = { done: [], skipped: [], refused: {}, forks: {} };
   // With this cursor, a first page that has to be repeated leaves out what it has started itself.
@@ -98,12 +100,14 @@ export async function startMany(
   all: Iterable<unknown>,
   options: StartManyOptions,
   post: (path: string, body: string) => Promise<{ items: Started[] }>,
-  warn: Warn,
 ): Promise<number[]> {
   checkOptions("startMany()", options, [...START_SETTINGS, "keys", "reuseKey", "debounceMs", "debounceMaxMs"]);
   const { keys, reuseKey } = options;
   const key = (index: number) => JSON.stringify(keys ? keys[index] : "");
-  const texts = Array.from(all, (args, index) => `{"args":${pack(args, "the arguments", warn)},"key":${key(index)}}`);
+  const texts = Array.from(
+    all,
+    (args, index) => `{${membersOf("args", pack(args, "the arguments"))},"key":${key(index)}}`,
+  );
   if (keys && keys.length !== texts.length)
     throw new RangeError(`there are ${keys.length} keys for ${texts.length} starts`);
   const query = { ...startQuery(options), key: undefined, reuse_key: reuseKey ? "true" : undefined };

@@ -17,6 +17,7 @@ import { download, storeOf, upload, type FileOptions, type FileStore, type FileV
 import { through, type Middleware } from "./middleware.js";
 import { openStream, Outbox, type Stream, type Uplink } from "./outbox.js";
 import { printDetail } from "./output.js";
+import { split } from "./packed.js";
 import { exitsWhenStuck, limitReached, type Limits } from "./retirement.js";
 import { checkMethods } from "./signatures.js";
 import { surroundingsOfCalls } from "./surroundings.js";
@@ -37,6 +38,8 @@ export interface Assignment extends Origin {
   ref: number;
   attempt: number;
   input: unknown;
+  /** It is null if the arguments have no types, and absent if the result can have none either. */
+  args_types?: unknown;
   directory?: string;
   timeout_ms?: number;
   retries_left?: number;
@@ -115,7 +118,10 @@ export function recordedTraceback({ traceback, thrown }: Failed): string {
 
 /** The members of a result, as JSON without braces. */
 export function resultMembers(result: Result): string {
-  if (typeof result === "string") return `"output":${result}`;
+  if (typeof result === "string") {
+    const [json, types] = split(result);
+    return types ? `"output":${json},"metadata":{"types":${types}}` : `"output":${json}`;
+  }
   const { type, message, retry, timedOut, extras = "" } = result;
   const members = {
     error: message,
@@ -149,6 +155,8 @@ export interface Work {
   exact?: boolean;
   /** Set for a process of a .flow file, whose result has the type that the file declares. */
   plain?: boolean;
+  /** Set if nothing would read the types of the result. */
+  withoutTypes?: boolean;
   /** The async context to start from. The default is the caller's. */
   context?: AsyncResource;
   /** Called if a middleware has put off the work. */
@@ -301,16 +309,12 @@ export class Attempt implements Call {
   }
 
   stream = <T>(name: string): Stream<T> =>
-    openStream(
-      name,
-      (warning) => this.warnOnce(warning),
-      (text) => {
-        if (this.cancelled) return;
-        if (this.#ended)
-          throw new ClusterdError(`${this.process} has ended, and can no longer write to the stream ${name}`);
-        this.outbox.write(name, text);
-      },
-    );
+    openStream(name, (text) => {
+      if (this.cancelled) return;
+      if (this.#ended)
+        throw new ClusterdError(`${this.process} has ended, and can no longer write to the stream ${name}`);
+      this.outbox.write(name, text);
+    });
 
   warnOnce(warning: string): void {
     if (warning !== this.#lastWarning) this.log(`warning: ${warning}`);
@@ -401,14 +405,13 @@ export class Attempt implements Call {
     }
   }
 
-  #encode(output: unknown, { exact, plain }: Work): Result {
+  #encode(output: unknown, { exact, plain, withoutTypes }: Work): Result {
     this.#ended = true;
     try {
       if (plain) return checkSize(encodePlain(output, "the result"), "the result", INLINE_BYTES_MAX);
-      const warn = (warning: string) => this.log(`warning: ${warning}`);
-      return exact
-        ? packExact(output, "the result", warn, (copy) => (this.kept = copy))
-        : pack(output, "the result", warn);
+      if (exact) return packExact(output, "the result", (copy) => (this.kept = copy));
+      const packed = pack(output, "the result");
+      return withoutTypes ? split(packed)[0] : packed;
     } catch (error) {
       return { ...describe(error), traceback: "", retry: false, thrown: error };
     }
@@ -571,13 +574,13 @@ export function startStep(
   handlers: ReadonlyMap<string, Handler>,
   slots: Slots,
   attempt: Attempt,
-  input: unknown,
+  { input, args_types }: Pick<Assignment, "input" | "args_types">,
   options: Pick<Work, "plain" | "timeoutMs">,
 ): Result | Promise<Result> {
   const work = (call: Call) => {
     const handler = handlers.get(call.process);
     if (!handler) throw new NonRetryableError(`this program has no function for ${call.process}`);
-    return handler(unpack(input) as never, call);
+    return handler(unpack(input, args_types) as never, call);
   };
-  return slots.run(attempt, { work, ...options });
+  return slots.run(attempt, { work, withoutTypes: args_types === undefined, ...options });
 }

@@ -38,6 +38,7 @@ import type {
   StartOptions,
   WaitOptions,
 } from "./options.js";
+import { bodyOf, membersOf, split } from "./packed.js";
 import type {
   CallRecord,
   Chunk,
@@ -54,7 +55,7 @@ import { checkCall, checkMethods } from "./signatures.js";
 import { steadyNow } from "./timers.js";
 import { Transfers } from "./transfers.js";
 import { route, Transport, withQuery, type Request } from "./transport.js";
-import { encode, pack, unpack, type Json } from "./values.js";
+import { encode, pack, unpack, type Json, type Packed } from "./values.js";
 import { limitsOf, Waits, type Limits } from "./waits.js";
 
 export interface ClientOptions {
@@ -75,7 +76,7 @@ export interface ClientOptions {
 }
 
 type Headers = Record<string, string>;
-type Progress = Pick<Instance, "id" | "state" | "result" | "error" | "failure">;
+type Progress = Pick<Instance, "id" | "state" | "result" | "error" | "failure"> & { types?: unknown };
 type LogPage = { items: LogRecord[]; next: string; more: boolean; unavailable: string[] };
 
 const isActive = ({ state }: Progress) => state === "running" || state === "paused";
@@ -87,8 +88,15 @@ function showWarning<T>(response: T): T {
   return response;
 }
 
-function withArguments(args: unknown, value: string): string {
-  return `{"args":${pack(args ?? {}, "the arguments", warnOnce)},"value":${value}}`;
+/** A schedule stores no types. */
+function packSchedule(members: object): string {
+  const [json, types] = split(pack(members, "the arguments"));
+  if (types) throw new TypeError("the arguments of a schedule must be plain JSON; give a Date or a Buffer as a string");
+  return json;
+}
+
+function withArguments(args: unknown, value: Packed): string {
+  return `{${membersOf("args", pack(args ?? {}, "the arguments"))},${membersOf("value", value)}}`;
 }
 
 /**
@@ -169,7 +177,9 @@ export class Client extends Transfers {
     const query = startQuery(options);
     if (options.reuseKey) query.reuse_key = "true";
     const path = route`/v1/workflows/${nameOf(workflow)}/start`;
-    const request = { method: "POST", body: pack(args, "the arguments", warnOnce) };
+    const [body, form] = bodyOf("args", pack(args, "the arguments"));
+    const request = { method: "POST", body };
+    Object.assign(query, form);
     return this.#wrap("start", nameOf(workflow), (headers) =>
       limits
         ? this.transport.waits.write<Progress>({ path, headers, ...request }, query, limits).then(showWarning)
@@ -198,7 +208,7 @@ export class Client extends Transfers {
     const name = nameOf(workflow);
     const post = (path: string, body: string) =>
       this.#wrap<never>("start", name, (headers) => this.#write({ method: "POST", path, body, headers }));
-    return startMany(name, all, options, post, warnOnce);
+    return startMany(name, all, options, post);
   }
 
   /**
@@ -245,7 +255,7 @@ export class Client extends Transfers {
       redeliver: options.redeliver ? "true" : undefined,
     };
     const path = withQuery(route`/v1/workflows/${nameOf(workflow)}/signals/${options.signal}`, query);
-    const body = withArguments(args, pack(options.value, "the signal", warnOnce));
+    const body = withArguments(args, pack(options.value, "the signal"));
     return this.#signal<{ id: number; started: boolean }>(options.signal, { path, body }, options.idempotencyKey);
   }
 
@@ -273,7 +283,10 @@ export class Client extends Transfers {
       progress = await this.transport.waits.next("instances", progress, isActive, limits);
     }
     const { id, state } = progress;
-    if (state === "completed") return unpack(await this.#coder.unwrap(progress.result)) as T;
+    if (state === "completed") {
+      const result = await this.#coder.unwrap(progress.result);
+      return unpack(result, progress.types && (await this.#coder.unwrap(progress.types))) as T;
+    }
     // The response to a start does not describe the error. If the instance cannot be read, its failure matters more.
     if (state === "failed" && !("failure" in progress))
       progress = await this.transport.waits.read<Progress>("instances", id, limits).catch(() => progress);
@@ -306,7 +319,7 @@ export class Client extends Transfers {
    * @example await client.bulk("fork", { workflow: "Checkout", error: "connection refused" });
    */
   bulk(action: BulkAction, filter: ListOptions, options: BulkOptions = {}): Promise<BulkResult> {
-    return bulk(this.transport, action, filter, options, warnOnce);
+    return bulk(this.transport, action, filter, options);
   }
 
   /** The same as `list`. */
@@ -372,9 +385,10 @@ export class Client extends Transfers {
    * @throws ApiError "conflict" if the instance has finished.
    */
   async signal(instance: InstanceId, name: string, value: unknown = null, options: SignalOptions = {}): Promise<void> {
-    const body = pack(value, "the signal", warnOnce);
+    const [body, form] = bodyOf("value", pack(value, "the signal"));
     const path = withQuery(route`/v1/instances/${idOf(instance)}/signals/${name}`, {
       key: signalKey(options.key),
+      ...form,
     });
     await this.#signal(name, { path, body }, options.idempotencyKey);
   }
@@ -398,12 +412,12 @@ export class Client extends Transfers {
     const query = start
       ? { ...startQuery({ ...start, key: keyToStart(instance, start) }), signal_key: signalKey(key) }
       : { key: signalKey(key) };
-    const sent = pack(value, "the request", warnOnce);
-    const body = start ? withArguments(start.args, sent) : sent;
+    const sent = pack(value, "the request");
+    const [body, form] = start ? [withArguments(start.args, sent), {}] : bodyOf("value", sent);
     return this.#wrap("request", name, (headers) =>
       sendRequest<T>(
         this.transport,
-        { path, query, body, headers: { ...headers, ...idempotency(idempotencyKey) } },
+        { path, query: { ...query, ...form }, body, headers: { ...headers, ...idempotency(idempotencyKey) } },
         options,
       ),
     );
@@ -511,7 +525,7 @@ export class Client extends Transfers {
     const request = {
       method: "PUT",
       path: route`/v1/schedules/${name}`,
-      body: pack(members, "the arguments", warnOnce),
+      body: packSchedule(members),
     };
     return (await this.#write<{ jobs: JobChange[] }>(request)).jobs[0]!.id!;
   }

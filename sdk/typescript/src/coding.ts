@@ -6,6 +6,7 @@ import { UnreadableValueError } from "./errors.js";
 import { fetchBytes, storeBytes, type FileValue } from "./files.js";
 import { warnOnce } from "./options.js";
 import { mentionedHashes, storedAmong, warnOfUnlisted } from "./references.js";
+import { ENVELOPE } from "./packed.js";
 import type { Transport } from "./transport.js";
 import { decode, encodePlain, VALUE_BYTES_MAX } from "./values.js";
 
@@ -21,6 +22,7 @@ const LINK = /cdl_[0-9a-f]{49}/;
 const EXPOSED_LINK =
   "a value with a link is so large that it is stored as a file, where a read token can use the link; " +
   "pass the link in a separate, small value";
+const TYPES = ["types", "args_types"]; // They are encrypted like values, but never go into a file.
 const ROUTE = /^\/v1\/(?:(workflows)\/[^/?]+\/start|(instances)\/[^/?]+\/(?:signals|requests)\/[^/?]+)(?:\?|$)/;
 const ROUTE_WITH_VALUES = /^\/v1\/(?:workflows\/|bulk\/signal|schedules\/)/;
 
@@ -78,6 +80,7 @@ export function findEncoded(message: object): [holder: Fields, name: string, isD
   for (const record of recordsOf(message)) {
     for (const [holder, names] of groupsOf(record))
       for (const name of names) if (isEncoded(holder[name])) found.push([holder, name]);
+    for (const name of TYPES) if (isEncoded(record[name])) found.push([record, name]);
     if (isEncoded(record.details)) found.push([record, "details", true]);
   }
   return found;
@@ -172,6 +175,8 @@ export class Coder {
         }
         await this.#fit(holder, names, sizeOf(holder === record ? holder[names[0]!] : holder));
       }
+      for (const name of this.codec ? TYPES : [])
+        if (record[name] && !(isWrapped && isEncoded(record[name]))) record[name] = await this.#wrap(record[name]);
       if (typeof record.error === "string") await this.#sealFailure(record);
       if (this.codec && "limit_by" in record) {
         const data = this.codec.encode(Buffer.from(encodePlain(record.limit_by)));
@@ -192,7 +197,8 @@ export class Coder {
     if (this.stores && path.startsWith("/v1/schedules/"))
       return new Coder(this.codec, this.transport, false).sealRequest(path, body);
     const [data, name] = [decode(body), route?.[1] ? "args" : "value"];
-    if (route) return encodePlain((await this.seal({ [name]: data }, isWrapped))[name]);
+    const hasEnvelope = new URLSearchParams(path.split("?")[1]).get(ENVELOPE) === "true";
+    if (route && !hasEnvelope) return encodePlain((await this.seal({ [name]: data }, isWrapped))[name]);
     for (const message of [data].flat()) await this.seal(message as Fields, isWrapped);
     return encodePlain(data);
   }

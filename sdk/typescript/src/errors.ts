@@ -2,7 +2,7 @@
 import { inspect, types } from "node:util";
 import { maskJson } from "./secrets.js";
 import { checkCall } from "./signatures.js";
-import { encode, pack, sendableText, unpack } from "./values.js";
+import { encode, packBare, sendableText, unpack } from "./values.js";
 
 const MESSAGE_CHARACTERS = 4000;
 const TRACEBACK_CHARACTERS = 12000;
@@ -349,7 +349,7 @@ function detailsMember(source: unknown, bytesMax: number, notes: string[]): stri
   const { details } = Object(source) as { details?: unknown };
   if (details === undefined) return "";
   try {
-    const text = maskJson(pack(details, "the error's details", (warning) => notes.push(warning)));
+    const text = maskJson(packBare(details, "the error's details"));
     if (Buffer.byteLength(text) <= bytesMax) return `,"details":${text}`;
     notes.push(`the error's details are left out, because they exceed ${DETAILS_BYTES} bytes`);
   } catch (error) {

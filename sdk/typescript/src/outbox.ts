@@ -3,7 +3,7 @@ import type { CallId } from "./calls.js";
 import { Coder } from "./coding.js";
 import { NonRetryableError } from "./errors.js";
 import { checkMethods } from "./signatures.js";
-import { encode, pack, type Warn } from "./values.js";
+import { encode, packBare } from "./values.js";
 
 const NAME_BYTES = 128;
 const CHUNK_BYTES = 256 << 10;
@@ -53,7 +53,6 @@ function refuseToClose(): never {
 /** Returns a stream that checks each value, and passes on its JSON. */
 export function openStream<T>(
   name: string,
-  warn: Warn,
   write: (text: string) => void,
   close: () => void = refuseToClose,
 ): Stream<T> {
@@ -63,7 +62,7 @@ export function openStream<T>(
   return checkMethods<Stream<T>>("stream", {
     close,
     write(value) {
-      const text = pack(value, "the chunk", warn);
+      const text = packBare(value, "the chunk");
       const bytes = Buffer.byteLength(text);
       if (bytes > CHUNK_BYTES)
         throw new NonRetryableError(`a chunk has at most ${CHUNK_BYTES} bytes, but this one has ${bytes}`);

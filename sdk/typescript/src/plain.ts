@@ -1,5 +1,5 @@
 // Most values are plain data, for which JSON.stringify writes the same text as values.ts, and many times as fast. This file
-// recognizes them. It accepts only what needs no warning, no refusal and no tag but that of a Date, and leaves everything
+// recognizes them. It accepts only what needs no refusal, no type and no tag but that of a Date, and leaves everything
 // else to values.ts.
 import { types } from "node:util";
 import { converterOf } from "./converters.js";

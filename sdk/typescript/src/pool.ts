@@ -24,12 +24,12 @@ export async function servePool(handlers: ReadonlyMap<string, Handler>, slots: S
 
   const tasks = new Map<CallId, { attempt: Attempt; result: Result | Promise<Result> }>();
   const start = async (assignment: Assignment) => {
-    const { call, input } = assignment;
+    const { call } = assignment;
     const attempt = new Attempt(assignment, undefined, (text) => process.stderr.write(text));
     attempt.stream = () => {
       throw new NonRetryableError("a pool program cannot write to a stream; start it as a worker");
     };
-    const task = { attempt, result: startStep(handlers, slots, attempt, input, { plain: true }) };
+    const task = { attempt, result: startStep(handlers, slots, attempt, assignment, { plain: true }) };
     tasks.set(call, task);
     const result = await task.result;
     if (typeof result !== "string" && result.retryAfterMs !== undefined)

@@ -250,8 +250,8 @@ export class Database<C extends Connection = Connection> {
         const connection = queryableOf(transaction)!;
         if (isolation) await connection.query(`SET TRANSACTION ISOLATION LEVEL ${isolation}`);
         const [row] = await rowsOf(connection, BEGIN_STEP, ...name, call.origin.lineage ?? "", `${call.instance}`);
-        const [coder, warn] = [call.coder ?? new Coder(), call.warnOnce.bind(call)];
-        const result = row!.result ?? coder.wrapText(packExact(await work(transaction as never), "the result", warn));
+        const coder = call.coder ?? new Coder();
+        const result = row!.result ?? coder.wrapText(packExact(await work(transaction as never), "the result"));
         if ((await rowsOf(connection, END_STEP, result, ...name, row!.pg_current_xact_id)).length === 0)
           throw new NonRetryableError("the function has ended its transaction; it must not commit or roll back");
         return unpackExact(await coder.unwrap(decode(result))) as T;

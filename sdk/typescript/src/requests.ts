@@ -12,6 +12,7 @@ interface Progress {
   instance: number;
   state: "pending" | "replied" | "refused" | "unanswered";
   value?: unknown;
+  types?: unknown;
   error?: { message: string; type?: string; details?: unknown };
 }
 
@@ -31,5 +32,5 @@ export async function sendRequest<T>(
   }
   await transport.coder.open(progress, progress.state === "replied");
   if (progress.state !== "replied") throw new RequestError(progress.state, progress.error!, progress.instance);
-  return unpack(progress.value ?? null) as T;
+  return unpack(progress.value ?? null, progress.types) as T;
 }

@@ -2,6 +2,7 @@
 import { failed, resultMembers, type Assignment, type Finish, type Release, type Result } from "./calls.js";
 import { findEncoded, type Coder } from "./coding.js";
 import { describe, UnavailableError } from "./errors.js";
+import { messageOf, packedIn } from "./packed.js";
 import { decode, encodePlain, mayBeEncoded, sendableText } from "./values.js";
 
 export function blocked(reason: string, message: string): string {
@@ -17,8 +18,8 @@ export function undecodable(why: string): string {
 
 async function seal(coder: Coder, result: Result, isAnswer: boolean): Promise<Result> {
   if (typeof result === "string" && isAnswer) return encodePlain(await coder.seal(decode(result) as never));
-  const { output, error, details } = await coder.seal(decode(`{${resultMembers(result)}}`) as never);
-  if (typeof result === "string") return encodePlain(output);
+  if (typeof result === "string") return packedIn(await coder.seal(messageOf("output", result)), "output");
+  const { error, details } = await coder.seal(decode(`{${resultMembers(result)}}`) as never);
   if (error === result.message && !coder.codec) return result;
   const extras = details === undefined ? "" : `,"details":${encodePlain(details)}`;
   return { ...result, message: error as string, traceback: "", extras };
@@ -27,11 +28,12 @@ async function seal(coder: Coder, result: Result, isAnswer: boolean): Promise<Re
 /** Calls `start` when the input of the call is decoded, and `finish` when its result is encoded. */
 export function serveCoded(
   coder: Coder,
-  { input }: Assignment,
+  assignment: Assignment,
   isFunction: boolean,
   start: (finish: Finish) => Release,
   finish: Finish,
 ): Release {
+  const { input, args_types } = assignment;
   const isAnswer = isFunction && "activation" in (input as object);
   let isReleased = false;
   let release: Release | undefined;
@@ -44,11 +46,16 @@ export function serveCoded(
       finish(isAnswer ? blocked("error", message) : failed(message, !(error instanceof RangeError)));
     });
   };
-  const message = isFunction ? (input as object) : { args: input };
+  const step = { args: input, args_types };
+  const message = isFunction ? (input as object) : step;
+  const startOpened = () => {
+    assignment.args_types = step.args_types;
+    release = start(finishSealed);
+  };
   if (!mayBeEncoded() || findEncoded(message).length === 0) release = start(finishSealed);
   else
     coder.open(message).then(
-      () => isReleased || (release = start(finishSealed)),
+      () => isReleased || startOpened(),
       // The cluster counts no retry for this type.
       ({ message }: Error) => finish(isAnswer ? undecodable(message) : failed(message, true, "UnreadableValueError")),
     );

@@ -21,9 +21,7 @@ const ABSENT: Member = { value: undefined, digest: "" };
 
 function textOf(value: unknown): string | undefined {
   try {
-    let isExact = true;
-    const text = encodeExact(value, "the context", () => (isExact = false));
-    return isExact ? text : undefined;
+    return encodeExact(value, "the context");
   } catch {
     return undefined;
   }

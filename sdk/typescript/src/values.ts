@@ -3,14 +3,16 @@
 // The program's values leave through `pack` and arrive through `unpack`, and the results of `ctx.run` through
 // `packExact` and `unpackExact`. The other functions serve them, and the SDK's own messages.
 //
-// Arguments, results and signals are plain JSON, which any language can read. The result of `ctx.run` is read only by
-// the function that made it, so it is stored exactly: a Date, Map or the like becomes an object with one member, whose
-// name starts with "$". In both forms, an instance of a class with a converter is written as that converter says.
+// Arguments, results and signals are plain JSON, which any language can read, with their types beside it
+// (value-types.ts). The result of `ctx.run` is read only by the function that made it, so it is stored exactly: a Date,
+// Map or the like becomes an object with one member, whose name starts with "$".
+// In both forms, an instance of a class with a converter is written as that converter says.
 import { randomUUID } from "node:crypto";
 import { isDeepStrictEqual, types } from "node:util";
 import { converterOf, rebuild, type Converted, type Converter } from "./converters.js";
 import { stringifyPlain, type Keep } from "./plain.js";
 import { mask } from "./secrets.js";
+import { TypeTable, withTypes, type Type } from "./value-types.js";
 
 const DEPTH_MAX = 120; // A node accepts 128 levels, including those of the request.
 export const INLINE_BYTES_MAX = 8 << 20; // The largest value_max.
@@ -21,35 +23,42 @@ const ESCAPE_IN_TAG = /\\u00(?:24|6|73)/; // It may spell a character of "$class
 const SIXTEEN_DIGITS = new RegExp("\\d".repeat(16)); // V8 searches for this several times as fast as for \d{16}.
 const MAYBE_LARGE_INTEGER = new RegExp(`[:,[\\s]-?${SIXTEEN_DIGITS.source}`);
 
-/** The type that a value of type `T` has after it has been sent as JSON. For example, a `Date` arrives as a string. */
+/** The type that a value of type `T` has after it has been sent. For example, `undefined` arrives as `null`. */
 export type Json<T> = unknown extends T
   ? T
-  : T extends Converted[keyof Converted]
+  : T extends Converted[keyof Converted] | Date | Uint8Array | bigint
     ? T
-    : T extends { toJSON(): infer Replacement }
-      ? Replacement
-      : T extends bigint
-        ? number | bigint
-        : T extends void
-          ? null
-          : T extends ReadonlyMap<unknown, unknown> | ReadonlySet<unknown> | symbol | ((...args: never) => unknown)
-            ? never
-            : T extends readonly unknown[]
-              ? { [Key in keyof T]: Json<T[Key]> }
-              : T extends object
-                ? { [Key in keyof T]: Json<Exclude<T[Key], undefined>> | Extract<T[Key], undefined> }
-                : T;
+    : T extends ReadonlyMap<infer Key, infer Value>
+      ? Map<Json<Key>, Json<Value>>
+      : T extends ReadonlySet<infer Item>
+        ? Set<Json<Item>>
+        : T extends { toJSON(): infer Replacement }
+          ? Replacement
+          : T extends void
+            ? null
+            : T extends symbol | ((...args: never) => unknown)
+              ? never
+              : T extends readonly unknown[]
+                ? { [Key in keyof T]: Json<T[Key]> }
+                : T extends object
+                  ? { [Key in keyof T]: Json<Exclude<T[Key], undefined>> | Extract<T[Key], undefined> }
+                  : T;
 
-/** Gets a sentence about a part of a value that arrives changed, but which programs may rely on being accepted. */
-export type Warn = (message: string) => void;
+/** The JSON of a value. If the value has types, their JSON follows after a line break, which JSON never has here. */
+export type Packed = string;
 
-let changes: Set<string> | undefined; // The warnings about the value that is being written.
+/** Tells whether a part that would arrive changed is refused. It is not if a replay repeats what was sent. */
+export type Refuses = () => boolean;
+
+let refuses: Refuses | undefined; // Without it, the JSON is for people, and a class may say itself what that is.
+let table: TypeTable | undefined; // Set if the value that is being written gets types.
+let written: Type = null; // The type of the part that was written last.
 let converts = true;
 let hasSeenClass = false; // Until then, no received value needs to be searched for one.
 let hasSeenEncoded = false; // Likewise for a value that a Coder has encoded.
 
-function noteChange(change: string): void {
-  (changes ??= new Set()).add(change);
+function lose(problem: string): void {
+  if (refuses?.()) throw new Refusal(`${problem}; send plain data, or call registerConverter() for a class`);
 }
 
 class Refusal {
@@ -93,31 +102,30 @@ function writeMember(value: unknown, key: string | number, exact: boolean, depth
   }
 }
 
-function writeArray(values: readonly unknown[], exact: boolean, depth: number): string {
+function writeArray(values: readonly unknown[], exact: boolean, depth: number, as?: string): string {
+  const items: Type[] = [];
   let text = "";
-  for (let index = 0; index < values.length; index++)
+  for (let index = 0; index < values.length; index++) {
     text += (index ? "," : "") + writeMember(values[index], index, exact, depth);
+    if (table) items.push(written);
+  }
+  written = table && !exact ? table.list(items, as) : null;
   return `[${text}]`;
 }
 
-/** Notes the members that are not enumerable, if the object has more than `known`. */
-function noteHidden(value: object, what: string, known: number): void {
-  const names = Object.getOwnPropertyNames(value);
-  if (names.length === known) return;
-  const hidden = names.filter((name) => {
-    const member = Object.getOwnPropertyDescriptor(value, name)!;
-    return !member.enumerable && typeof member.value !== "function" && !(name === "length" && Array.isArray(value));
-  });
-  if (hidden.length > 0) noteChange(`${what} arrives without its members ${hidden.join(", ")}`);
-}
-
+/** As in JSON, the data of an object is its enumerable members that have strings as keys. */
 function writeMembers(value: object, exact: boolean, depth: number): string {
-  for (const key of Object.getOwnPropertySymbols(value)) {
-    if (Object.prototype.propertyIsEnumerable.call(value, key))
-      noteChange(`an object arrives without its member ${String(key)}`);
-  }
   const keys = Object.keys(value);
-  noteHidden(value, "an object", keys.length);
+  // Data that looks like a converted value is itself wrapped, with an empty name.
+  if (converts && !exact && keys.includes("$class")) {
+    const entries = Object.entries(value).filter(([, member]) => member !== undefined);
+    if (looksConverted(entries)) {
+      const text = `{"$class":"","value":${writeArray(entries, false, depth + 1)}}`;
+      written = table?.object([["value", written]]) ?? null;
+      return text;
+    }
+  }
+  const members: [string, Type][] = [];
   let text = "";
   for (const key of keys) {
     const member = (value as Record<string, unknown>)[key];
@@ -125,12 +133,9 @@ function writeMembers(value: object, exact: boolean, depth: number): string {
     if (exact && ((!text && key[0] === "$") || isUnsendable(key)))
       return tagged("object", writeArray(Object.entries(value), exact, depth + 1));
     text += `${text ? "," : ""}${writeString(key, false)}:${writeMember(member, key, exact, depth)}`;
+    if (written !== null) members.push([key, written]);
   }
-  // Data that looks like a converted value is itself wrapped, with an empty name.
-  if (converts && keys.includes("$class")) {
-    const entries = Object.entries(value).filter(([, member]) => member !== undefined);
-    if (looksConverted(entries)) return `{"$class":"","value":${writeArray(entries, false, depth + 1)}}`;
-  }
+  written = table?.object(members) ?? null;
   return `{${text}}`;
 }
 
@@ -150,7 +155,7 @@ function isSame(left: unknown, right: unknown, depth: number): boolean {
 
 /**
  * Names what the copy of a converted value has lost. A class with `toJSON` says itself what its data is, so its other
- * members only cause a warning. Names that begin with _ or $ are private by convention.
+ * members do not count. Names that begin with _ or $ are private by convention.
  */
 function findLoss(value: object, copy: object, depth: number): string | undefined {
   const [before, after] = [value, copy] as [Record<string, unknown>, Record<string, unknown>];
@@ -162,10 +167,7 @@ function findLoss(value: object, copy: object, depth: number): string | undefine
   const lost = Object.keys(value).find(
     (key) => !/^[_$]/.test(key) && typeof before[key] !== "function" && !isSame(before[key], after[key], depth),
   );
-  if (lost === undefined) return undefined;
-  if (typeof before.toJSON !== "function") return `its member ${lost}`;
-  noteChange(`the converter of ${className(value)} changes its member ${lost}`);
-  return undefined;
+  return lost === undefined || typeof before.toJSON === "function" ? undefined : `its member ${lost}`;
 }
 
 /** The converter's data is always stored exactly. This fails now if the receiver would not get the same value. */
@@ -183,6 +185,7 @@ function writeConverted(value: object, converter: Converter<unknown>, depth: num
       throw refuse("decodes it to a different value");
     const loss = findLoss(value, copy as object, depth + 2);
     if (loss) throw refuse(`changes ${loss}`);
+    written = null;
     return `{"$class":${JSON.stringify(converter.name)},"value":${text}}`;
   } catch (error) {
     throw error instanceof Refusal ? error : refuse(`throws ${String(error)}`);
@@ -199,9 +202,7 @@ function writeList(list: unknown[], exact: boolean, depth: number): string {
   if (Object.getPrototypeOf(list) !== Array.prototype && className(list) !== "Array") {
     const converter = converts && converterOf(list);
     if (converter) return writeConverted(list, converter, depth);
-    noteChange(`an instance of ${className(list)} arrives as a plain array`);
   }
-  noteHidden(list, "an array", list.length + 1);
   const members = namedMembers(list);
   if (members.length === 0) return writeArray(list, exact, depth);
   if (exact) {
@@ -211,7 +212,7 @@ function writeList(list: unknown[], exact: boolean, depth: number): string {
       if (!(error instanceof Refusal)) throw error;
     }
   }
-  noteChange(`an array arrives without its members ${members.map(([key]) => key).join(", ")}`);
+  lose(`is an array that would arrive without its members ${members.map(([key]) => key).join(", ")}`);
   return writeArray(list, exact, depth);
 }
 
@@ -227,7 +228,7 @@ function writeBuiltIn(value: object, depth: number): [name: string, text: string
 
 /** The names of an object's members. Listing them is slow for bytes, so those are first compared with a bare view. */
 function membersOf(value: object): string[] {
-  if (!types.isUint8Array(value)) return Object.getOwnPropertyNames(value);
+  if (!types.isUint8Array(value)) return Object.keys(value);
   return isDeepStrictEqual(value, value.subarray()) ? [] : Object.keys(value).slice(value.length);
 }
 
@@ -239,25 +240,43 @@ function writeExactObject(value: object, depth: number): string {
       `is an instance of ${className(value)}, which a replay cannot rebuild; return a plain object with its data, ` +
         "or call registerConverter() for the class",
     );
-  if (name !== className(value)) noteChange(`an instance of ${className(value)} arrives as a plain ${name}`);
-  else if (membersOf(value).length > 0)
-    noteChange(`a ${name} arrives without its members ${membersOf(value).join(", ")}`);
+  requireBare(value, name!);
   return text;
+}
+
+/** An instance of a subclass of a built-in type travels as that type, unless it has members of its own. */
+function requireBare(value: object, name: string): void {
+  const members = membersOf(value);
+  if (members.length > 0) lose(`would arrive as a ${name} without its members ${members.join(", ")}`);
+}
+
+function writeTyped(value: object, depth: number): string | undefined {
+  if (types.isMap(value) || types.isSet(value)) {
+    const name = types.isMap(value) ? "Map" : "Set";
+    if (className(value) !== name) return undefined;
+    requireBare(value, name);
+    return writeArray([...value], false, depth + 1, name);
+  }
+  const isDate = types.isDate(value);
+  if (!isDate && !types.isUint8Array(value)) return undefined;
+  requireBare(value, isDate ? "Date" : "Buffer");
+  written = isDate ? "js:date" : Buffer.isBuffer(value) ? "bytes" : "bytes:array";
+  return `"${isDate ? new Date(+value).toJSON() : Buffer.from(value).toString("base64")}"`;
 }
 
 function writeJsonObject(value: object, depth: number): string {
   if (types.isDate(value) && Number.isNaN(value.getTime())) throw new Refusal("is an invalid Date");
+  const typed = table && writeTyped(value, depth);
+  if (typed) return typed;
   const { toJSON } = value as { toJSON?: unknown };
   if (typeof toJSON === "function") {
-    if (!isPlain(value) && !["Date", "Buffer"].includes(className(value)))
-      noteChange(`an instance of ${className(value)} arrives as the result of its toJSON()`);
-    else if (!isPlain(value) && membersOf(value).length > 0)
-      noteChange(`a ${className(value)} arrives without its members ${membersOf(value).join(", ")}`);
+    if (!isPlain(value)) lose(`is an instance of ${className(value)}, and would arrive as the result of its toJSON()`);
     return write(toJSON.call(value), false, depth + 1);
   }
   if (types.isBoxedPrimitive(value)) return write(value.valueOf(), false, depth);
-  if (types.isMap(value)) throw new Refusal("is a Map, which JSON does not have; use Object.fromEntries(map)");
-  if (types.isSet(value)) throw new Refusal("is a Set, which JSON does not have; use [...set]");
+  if (!table && types.isMap(value))
+    throw new Refusal("is a Map, which JSON does not have; use Object.fromEntries(map)");
+  if (!table && types.isSet(value)) throw new Refusal("is a Set, which JSON does not have; use [...set]");
   if (types.isPromise(value)) throw new Refusal("is a Promise; await it first");
   const builtIn = types.isNativeError(value) || types.isRegExp(value) || Symbol.toStringTag in value;
   // A class without any public member keeps its state where JSON cannot see it.
@@ -265,12 +284,12 @@ function writeJsonObject(value: object, depth: number): string {
     throw new Refusal(
       `is an instance of ${className(value)}, whose content JSON would lose; use a plain object, or call registerConverter() for the class`,
     );
-  if (!isPlain(value))
-    noteChange(`an instance of ${className(value)} arrives as a plain object with its public members`);
+  if (!isPlain(value)) lose(`is an instance of ${className(value)}, and would arrive as a plain object`);
   return writeMembers(value, false, depth);
 }
 
 function write(value: unknown, exact: boolean, depth: number): string {
+  written = null;
   switch (typeof value) {
     case "string":
       return writeString(value, exact);
@@ -279,6 +298,7 @@ function write(value: unknown, exact: boolean, depth: number): string {
     case "boolean":
       return String(value);
     case "bigint":
+      written = table && !exact ? "js:bigint" : null;
       return exact ? tagged("bigint", `"${value}"`) : String(value);
     case "undefined":
       return exact ? tagged("undefined", "true") : "null";
@@ -295,45 +315,51 @@ function write(value: unknown, exact: boolean, depth: number): string {
   }
 }
 
-function writeTop(
-  value: unknown,
-  exact: boolean,
-  withConverters: boolean,
-  what: string,
-  warn?: Warn,
-  keep?: Keep,
-): string {
-  const plain = typeof value === "object" && value !== null && stringifyPlain(value, DEPTH_MAX, exact, keep);
+interface Form {
+  exact?: boolean;
+  withoutConverters?: boolean;
+  withTypes?: boolean;
+  refuses?: Refuses;
+  keep?: Keep;
+}
+
+const always: Refuses = () => true;
+
+function writeTop(value: unknown, what: string, form: Form): Packed {
+  const { exact = false } = form;
+  const plain = typeof value === "object" && value !== null && stringifyPlain(value, DEPTH_MAX, exact, form.keep);
   if (plain) return plain;
-  const outer = { changes, converts }; // A toJSON method or a converter may encode something itself.
-  changes = undefined;
-  converts = withConverters;
+  const outer = { refuses, converts, table }; // A toJSON method or a converter may encode something itself.
+  [refuses, converts] = [form.refuses, !form.withoutConverters];
+  table = form.withTypes && (typeof value === "object" || typeof value === "bigint") ? new TypeTable() : undefined;
   try {
     const text = write(value, exact, 0);
-    for (const change of changes ?? [])
-      warn?.(`in ${what}, ${change}; send plain data${converts ? ", or call registerConverter() for a class" : ""}`);
-    return text;
+    return table && written !== null ? `${text}\n${table.text(written, what)}` : text;
   } catch (error) {
     if (!(error instanceof Refusal)) throw error;
     throw new TypeError(`${what}${error.path && ` at ${error.path}`} ${error.problem}`);
   } finally {
-    ({ changes, converts } = outer);
+    ({ refuses, converts, table } = outer);
   }
 }
 
-/** Like JSON.stringify, but writes a bigint with all its digits, and throws TypeError instead of losing anything. */
-export function encode(value: unknown, what = "the value", warn?: Warn): string {
-  return writeTop(value, false, true, what, warn);
+const BARE: Form = {};
+const PLAIN: Form = { withoutConverters: true };
+const EXACT: Form = { exact: true, refuses: always };
+
+/** Like JSON.stringify, but writes a bigint with all its digits, and throws TypeError for what has no JSON form. */
+export function encode(value: unknown, what = "the value"): string {
+  return writeTop(value, what, BARE);
 }
 
 /** The same without converters: for a value whose type a .flow file declares, or one that has been encoded before. */
 export function encodePlain(value: unknown, what = "the value"): string {
-  return writeTop(value, false, false, what);
+  return writeTop(value, what, PLAIN);
 }
 
 /** Returns JSON from which `restoreExact` makes an equal value. Throws TypeError if there is none. */
-export function encodeExact(value: unknown, what = "the value", warn?: Warn): string {
-  return writeTop(value, true, true, what, warn);
+export function encodeExact(value: unknown, what = "the value"): string {
+  return writeTop(value, what, EXACT);
 }
 
 /** The position after the string that starts at `start`. */
@@ -439,14 +465,24 @@ export function checkSize(text: string, what: string, bytesMax = VALUE_BYTES_MAX
   throw new RangeError(`the size of ${what} is ${Buffer.byteLength(text)} bytes, but ${limit}; use a File`);
 }
 
-/** Encodes and checks an argument, a signal, a request, a reply, a result, a chunk or the details of an error. */
-export function pack(value: unknown, what: string, warn?: Warn): string {
-  return checkSize(encode(value, what, warn), what);
+/** Encodes and checks the arguments, a signal, a request, a reply or a result. */
+export function pack(value: unknown, what: string, refuses = always): Packed {
+  return checkSize(writeTop(value, what, { withTypes: true, refuses }), what);
+}
+
+/** The same for a published value, a chunk or the details of an error, which are JSON for people and have no types. */
+export function packBare(value: unknown, what: string): string {
+  return checkSize(encode(value, what), what);
 }
 
 /** @param keep Gets a copy of a value that is plain data. */
-export function packExact(value: unknown, what: string, warn?: Warn, keep?: Keep): string {
-  return checkSize(writeTop(value, true, true, what, warn, keep), what);
+export function packExact(value: unknown, what: string, keep?: Keep): string {
+  return checkSize(writeTop(value, what, { exact: true, refuses: always, keep }), what);
 }
 
-export { restore as unpack, restoreExact as unpackExact };
+/** Takes decoded JSON and the types that came with it. Throws ConversionError. */
+export function unpack(value: unknown, types?: unknown): unknown {
+  return types ? withTypes(value, types, { plain: restore, object: fromEntries }) : restore(value);
+}
+
+export { restoreExact as unpackExact };

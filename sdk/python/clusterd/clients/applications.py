@@ -10,14 +10,14 @@ from ..failures import request_error
 from ..following import Feed, follow
 from ..json_text import encode
 from ..middleware import around_client
-from ..roundtrip import to_checked_message
+from ..sending import pack, unpack
 from ..streams import Chunk
 from ..suspending import Suspending, complete
 from ..targets import Instance, Start, key_for_start, link_members
 from ..transport import Seconds, duration, quote, time_limit, with_query
-from ..values import from_json, to_json
 from ..waits import OPTIONAL, Wait
-from .base import Base, once, pass_on_warning
+from ..writing import to_json
+from .base import Base, body_of, once, pass_on_warning
 from .starts import prepare_start
 
 
@@ -53,14 +53,16 @@ class Applications(Base):
         self, instance: Instance, name: str, value: Any = None, *, timeout: float | None = None, key: Any = None,
         idempotency_key: str | None = None, start: Start | None = None, type: Any = Any,
     ) -> Suspending[Any]:
-        body = to_checked_message(value, f"the request {name}")
+        packed = pack(value, f"the request {name}")
         signal_key = None if key is None else encode(to_json(key))
         if start is None:
-            path, query = self._path(instance, f"/requests/{quote(name)}"), {"key": signal_key}
+            body, form = body_of(packed, "value")
+            path = self._path(instance, f"/requests/{quote(name)}")
+            query: dict[str, Any] = {"key": signal_key, **form}
         else:
             target, query = prepare_start(start.workflow, start.args, key=key_for_start(instance), **start.options)
             path, query["signal_key"] = f"/v1/workflows/{quote(target.name)}/requests/{quote(name)}", signal_key
-            body = {"args": target.arguments, "value": body}
+            body = {**target.arguments.members("args"), **packed.members()}
         with time_limit(timeout) as deadline, around_client(self._middleware, "request", name) as headers:
             wait, headers = Wait(self.transport, deadline), {**headers, **once(idempotency_key), **OPTIONAL}
 
@@ -78,7 +80,7 @@ class Applications(Base):
             self._coder.open(row, strict=row["state"] == "replied")
             if row["state"] != "replied":
                 raise request_error(row["state"], row["error"], row["instance"])
-            return from_json(row.get("value"), type, "the reply")
+            return unpack(row.get("value"), row.get("types"), type, "the reply")
 
     def stream(
         self, instance: Instance, name: str, *, after: int = 0, type: Any = Any, successful: bool = False
@@ -94,7 +96,7 @@ class Applications(Base):
 
     def _stream_feed(self, instance: Instance, name: str, after: int, hint: Any, successful: bool) -> Feed:
         return Feed(self._path(self._id(instance), f"/streams/{quote(name)}"), after, lambda item: Chunk(
-            from_json(self._coder.unwrap(item["value"]), hint, "the chunk"),
+            unpack(self._coder.unwrap(item["value"]), None, hint, "the chunk"),
             item["position"], item["ref"], item["attempt"]
         ), successful="true" if successful else None)
 

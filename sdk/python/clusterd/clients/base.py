@@ -10,14 +10,14 @@ from pathlib import Path
 from typing import Any, Callable, Iterator, Mapping, Sequence, Union, cast
 
 from .. import surroundings
-from ..coding import Codec, Coder
+from ..coding import ENVELOPE, Codec, Coder
 from ..errors import DefinitionWarning
 from ..json_text import encode
 from ..logs import log
 from ..middleware import Middleware, around_client
+from ..sending import Packed, as_json
 from ..targets import Instance, Key
 from ..transport import Transport, quote, with_query
-from ..marks import without_marks
 from ..waits import OPTIONAL
 
 StrPath = Union[str, "os.PathLike[str]"]
@@ -51,6 +51,11 @@ def as_text(name: str, value: Any) -> Any:
     return value
 
 
+def body_of(packed: Packed, name: str) -> tuple[Any, dict[str, str]]:
+    """Returns the body of a start or a signal, and the query parameters that go with it."""
+    return (packed.data, {}) if packed.types is None else (packed.members(name), {ENVELOPE: "true"})
+
+
 def once(idempotency_key: str | None) -> dict[str, str]:
     return {} if idempotency_key is None else {"Idempotency-Key": as_text("idempotency_key", idempotency_key)}
 
@@ -82,7 +87,7 @@ class Base:
 
     def _shown(self, row: dict[str, Any]) -> dict[str, Any]:
         """A row keeps the values that are in files, or that this client cannot decrypt, in their encoded form."""
-        return dict(without_marks(Coder(self._codec).open(row, strict=False)))
+        return dict(as_json(Coder(self._codec).open(row, strict=False)))
 
     def _post(
         self, operation: str, name: str, path: str, body: bytes, idempotency_key: str | None, wait: float = 0.0

@@ -10,10 +10,10 @@ from ..coding import Coder
 from ..definitions import Arguments, Schedule, definition_of, target_of
 from ..errors import Error
 from ..json_text import encode
-from ..roundtrip import to_checked_message
+from ..sending import pack, without_types
 from ..targets import Key, Signal, checked_labels
 from ..transport import generated_key, quote, timestamp, with_query
-from ..values import to_json
+from ..writing import to_json
 from .base import Base, once, pass_on_warning, warn_about
 from .instances import fork_members
 
@@ -71,7 +71,7 @@ def _bulk_body(action: str, signal: Signal | None, from_ref: int | None, force: 
         raise TypeError("only the action \"fork\" takes from_ref and force, and \"retry\" takes force")
     if signal is None:
         return fork_members(from_ref, force)
-    body = {"name": signal.name, "value": to_checked_message(signal.value, f"the signal {signal.name}")}
+    body = {"name": signal.name, **pack(signal.value, f"the signal {signal.name}").members()}
     return body if signal.key is None else {**body, "key": to_json(signal.key)}
 
 
@@ -182,7 +182,8 @@ class Groups(Base):
         target = target_of(workflow, "workflow", args, named)
         times = Schedule(cron, timezone, overlap, catch_up)._members()
         coder = Coder(self._codec, self.transport, stores=False)
-        body = encode(coder.seal({**times, "workflow": target.name, "args": dict(target.arguments)}))
+        arguments = without_types(target.arguments, target.definition.hints if target.definition else {})
+        body = encode(coder.seal({**times, "workflow": target.name, "args": arguments}))
         return int(warn_about(self.transport.write("PUT", f"/v1/schedules/{quote(name)}", body))["jobs"][0]["id"])
 
     def unschedule(self, name: str) -> None:

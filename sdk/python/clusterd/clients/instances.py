@@ -8,11 +8,11 @@ from typing import Any, Iterator, Sequence
 from ..errors import APIError
 from ..following import Feed, follow
 from ..json_text import encode
-from ..roundtrip import to_checked_message
+from ..sending import as_json, pack
 from ..targets import Instance
 from ..transport import quote, with_query
-from ..values import from_json, to_json
-from .base import pass_on_warning
+from ..writing import to_json
+from .base import body_of, pass_on_warning
 from .storage import Storage
 
 
@@ -58,7 +58,7 @@ class Instances(Storage):
         path, after, values = self._path(self._id(instance), "/published"), None, {}
         while True:
             page = self.transport.request("GET", with_query(path, after=after))
-            values.update({item["name"]: from_json(self._coder.unwrap(item["value"])) for item in page["items"]})
+            values.update({item["name"]: as_json(self._coder.unwrap(item["value"])) for item in page["items"]})
             if (after := page.get("next")) is None:
                 return values
 
@@ -77,9 +77,9 @@ class Instances(Storage):
             APIError: The instance has finished, or the value does not have the declared type.
         """
         path = self._path(instance, f"/signals/{quote(name)}")
-        path = with_query(path, key=None if key is None else encode(to_json(key)))
-        body = encode(to_checked_message(value, f"the signal {name}"))
-        self._post("signal", name, path, body, idempotency_key)
+        body, form = body_of(pack(value, f"the signal {name}"), "value")
+        path = with_query(path, key=None if key is None else encode(to_json(key)), **form)
+        self._post("signal", name, path, encode(body), idempotency_key)
 
     def cancel(self, instance: Instance) -> None:
         """Cancels an instance, which then compensates. Raises APIError "conflict" if it has finished."""

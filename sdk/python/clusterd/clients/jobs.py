@@ -33,7 +33,7 @@ class Jobs(Base):
     ) -> int:
         """Runs a registered batch job with arguments, and returns its id. `key` and `version` are as for `start`."""
         path = with_query(f"/v1/jobs/{quote(name)}/dispatch", key=as_text("key", key), version=version)
-        body = encode(target_of(name, "job", [dict(args or {})], None).arguments)
+        body = encode(target_of(name, "job", [dict(args or {})], None).arguments.data)
         return int(self.transport.write("POST", path, body)["id"])
 
     def job(self, job: int | str) -> dict[str, Any]:

@@ -16,13 +16,13 @@ from ..definitions import Arguments, Target, definition_of, target_of
 from ..errors import APIError, Error
 from ..failures import workflow_error
 from ..json_text import encode
-from ..roundtrip import to_checked_message
+from ..sending import pack, unpack
 from ..suspending import Suspending, complete
 from ..targets import Instance, Key, Signal, checked_labels
 from ..transport import Seconds, duration, quote, time_limit, timestamp, with_query
-from ..values import from_json, to_json
 from ..waits import Wait
-from .base import Base, StrPath, as_text, pass_on_warning, warn_about
+from ..writing import to_json
+from .base import Base, StrPath, as_text, body_of, pass_on_warning, warn_about
 
 if TYPE_CHECKING:
     from ..context import Context
@@ -212,14 +212,15 @@ class Starts(Base, Starting[int]):
             if redeliver:
                 raise TypeError("redeliver needs a signal")
             query.update(wait=duration(wait) if wait > 0 else None, reuse_key="true" if reuse_key else None)
-            path = with_query(f"/v1/workflows/{quote(name)}/start", **query)
-            return self._post("start", name, path, encode(arguments), idempotency_key, wait), hint
+            body, form = body_of(arguments, "args")
+            path = with_query(f"/v1/workflows/{quote(name)}/start", **query, **form)
+            return self._post("start", name, path, encode(body), idempotency_key, wait), hint
         if not query["key"]:
             raise ValueError("a start with a signal needs a key")
         query["signal_key"] = None if signal.key is None else encode(to_json(signal.key)).decode()
         query["redeliver"] = "true" if redeliver else None
         path = with_query(f"/v1/workflows/{quote(name)}/signals/{quote(signal.name)}", **query)
-        body = {"args": arguments, "value": to_checked_message(signal.value, f"the signal {signal.name}")}
+        body = {**arguments.members("args"), **pack(signal.value, f"the signal {signal.name}").members()}
         return {**self._post("signal", signal.name, path, encode(body), idempotency_key), "state": "running"}, hint
 
     def start_many(
@@ -235,12 +236,12 @@ class Starts(Base, Starting[int]):
         """
         if wrong := sorted(options.keys() & {"key", "named"}):
             raise TypeError(f"start_many takes no {wrong[0]}")
-        items = [encode(target_of(workflow, "workflow", (), each).arguments) for each in arguments]
+        items = [encode(target_of(workflow, "workflow", (), each).arguments.members("args")) for each in arguments]
         keys = [""] * len(items) if keys is None else keys
         given = [str(as_text("key", "" if key is None else key)) for key in keys]
         if len(given) != len(items):
             raise ValueError(f"there are {len(given)} keys for {len(items)} starts")
-        texts = [b'{"args":%b,"key":%b}' % (item, encode(key)) for item, key in zip(items, given)]
+        texts = [b'%b,"key":%b}' % (item[:-1], encode(key)) for item, key in zip(items, given)]
         name = workflow if isinstance(workflow, str) else definition_of(workflow, "workflow").name
         _introduce(workflow)
         query = {**prepare_start(name, (), **options)[1], "key": None, "reuse_key": "true" if reuse_key else None}
@@ -402,4 +403,4 @@ class Starts(Base, Starting[int]):
                     row = {**(yield from wait.read(self._path(row["id"]))), **row}
             ending = self._coder.open({"error": row.get("error"), "failure": row.get("failure")}, strict=False)
             raise workflow_error(row["id"], row["state"], ending["error"], ending["failure"])
-        return from_json(self._coder.unwrap(row["result"]), hint, "the result")
+        return unpack(self._coder.unwrap(row["result"]), self._coder.unwrap(row.get("types")), hint, "the result")

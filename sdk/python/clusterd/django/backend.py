@@ -22,7 +22,7 @@ from django.utils.json import normalize_json
 from ..calls import current_call
 from ..errors import APIError, is_absent
 from ..logs import warn
-from ..values import from_tagged
+from ..sending import unpack_exact
 from .project import after_commit, discover, get_client, modules, name_of, setting
 from .tasks import Task, final, task
 
@@ -127,7 +127,7 @@ class Backend(BaseTaskBackend):
         except APIError as error:
             raise TaskResultDoesNotExist(result_id) if is_absent(error) else error from None
         call: Any = {} if client.transport.is_simulated else next(client.calls(row["id"]), {})
-        arguments = from_tagged(row["args"], {})
+        arguments = {name: unpack_exact(data, {}) for name, data in row["args"].items()}
         started = _time(call.get("started_ms"))
         result = _result(
             result_id, arguments["args"], arguments["kwargs"], arguments["using"], started_at=started,
@@ -135,7 +135,7 @@ class Backend(BaseTaskBackend):
             finished_at=_time(row.get("finished_ms")), worker_ids=[call.get("node") or ""] * call.get("attempts", 0),
         )
         if row["state"] == "completed":
-            _set(result, status=TaskResultStatus.SUCCESSFUL, _return_value=from_tagged(row["result"], {}))
+            _set(result, status=TaskResultStatus.SUCCESSFUL, _return_value=unpack_exact(row["result"], {}))
         elif row["state"] not in ("running", "paused"):
             path = ((row["failure"] or {}).get("details") or {}).get("class", "clusterd.WorkflowError")
             text = (row["failure"] or {}).get("traceback") or row["error"] or row["state"]

@@ -28,11 +28,10 @@ from ..converters import register_converter
 from ..definitions import Arguments, Definition, guarded
 from ..errors import NonRetryableError, RetryableError, message_of
 from ..logs import log, warn
-from ..roundtrip import always, to_checked_tags
+from ..sending import Packed, always, pack_exact, unpack_exact
 from ..targets import Key
 from ..testing import Simulation
 from ..transport import Seconds
-from ..values import from_tagged
 from ..worker import _scheduled, _step_settings
 from .project import DEFAULT_QUEUE, after_commit, arguments_of, declare, get_client, modules, name_of, setting
 
@@ -73,14 +72,14 @@ class Result(NamedTuple):
     def get(self, timeout: float | None = None) -> Any:
         """Waits like Client.wait, and returns the result. Before the commit, it raises APIError."""
         with self.simulation:
-            return from_tagged(get_client().wait(self.key, timeout), {})
+            return unpack_exact(get_client().wait(self.key, timeout), {})
 
 
 class _TaggedResult:
     """The result type that `ctx.call` and `Client.run` see, so that they restore the types too."""
 
 
-register_converter(_TaggedResult, repr, functools.partial(from_tagged, scope={}))
+register_converter(_TaggedResult, repr, functools.partial(unpack_exact, scope={}))
 
 
 class _Definition(Definition):
@@ -89,7 +88,7 @@ class _Definition(Definition):
         self.hints, self.result = {"return": Any}, _TaggedResult
         self._signature = signature_of(function, follow_wrapped=False)  # A decorator may add arguments.
 
-    def bind(self, positional: Sequence[Any], named: Arguments, refuses: Callable[[], bool] = always) -> dict[str, Any]:
+    def bind(self, positional: Sequence[Any], named: Arguments, refuses: Callable[[], bool] = always) -> Packed:
         try:
             self._signature.bind(*positional, **named)
         except TypeError as error:
@@ -98,10 +97,11 @@ class _Definition(Definition):
         given = {each.name: value for each, value in zip(parameters, positional)}
         if any(each.kind is not each.POSITIONAL_OR_KEYWORD for each in parameters):
             given = {POSITIONAL: list(positional)}
-        return {name: to_checked_tags(value, {}, f"the argument {name}") for name, value in {**given, **named}.items()}
+        given.update(named)
+        return Packed({name: pack_exact(value, {}, f"the argument {name}") for name, value in given.items()})
 
-    def decode(self, arguments: Arguments) -> dict[str, Any]:
-        named = {name: from_tagged(data, {}) for name, data in arguments.items() if name != ID}
+    def decode(self, arguments: Arguments, types: Any = None) -> dict[str, Any]:
+        named = {name: unpack_exact(data, {}) for name, data in arguments.items() if name != ID}
         bound = self._signature.bind(*named.pop(POSITIONAL, ()), **named)
         return {"args": bound.args, "kwargs": bound.kwargs, "id": arguments.get(ID)}
 
@@ -201,7 +201,7 @@ class Task:
             raise final(error) from error
         self._raise_caught_retry()
         try:
-            return None if self._ignore_result else to_checked_tags(result, {}, "the result")
+            return None if self._ignore_result else pack_exact(result, {}, "the result")
         except TypeError as error:
             raise final(error) from error
 
@@ -256,7 +256,7 @@ class Task:
         with result.simulation:
             # This copies the arguments, and finds mistakes while the transaction can still be rolled back.
             target = prepare_start(self, args or (), named=kwargs, **options, **times)[0]
-            arguments = {**copy.deepcopy(target.arguments), **({ID: result.id} if self._bind else {})}
+            arguments = {**copy.deepcopy(target.arguments.data), **({ID: result.id} if self._bind else {})}
             options.update({} if is_eager else times, key=result.key.key)
             after_commit(lambda: get_client().start(self.cluster_name, arguments, **options), on_commit, using)
         return result

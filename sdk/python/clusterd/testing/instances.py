@@ -12,10 +12,10 @@ from ..errors import Error, NonRetryableError, WorkflowError
 from ..execution import Entry, Execution
 from ..failures import request_error, workflow_error
 from ..logs import Log, log
-from ..roundtrip import to_checked_message
+from ..sending import Packed, as_json, pack, types_member, unpack
 from ..streams import Chunk, Output
 from ..transport import Seconds, milliseconds
-from ..values import from_json, to_json
+from ..writing import to_json
 
 if TYPE_CHECKING:
     from .simulation import Simulation
@@ -30,6 +30,7 @@ class Message:
     name: str
     key: Any
     value: Any
+    types: Any
     answer: Callable[[Entry], object] | None = None
     restart: Callable[[], State] | None = None
     redelivers: bool = False  # Once, and after any end. By default, it moves on after each completion.
@@ -53,8 +54,13 @@ class Message:
         return successor
 
 
+def carried(message: Entry, name: str = "value") -> dict[str, Any]:
+    """The value or the arguments in a message, with their types."""
+    return Packed(message.get(name), message.get(types_member(name))).members(name)
+
+
 def message_of(name: str, key: Any, value: Any) -> Message:
-    return Message(name, to_json(key), copy.deepcopy(to_checked_message(value, f"the signal {name}")))
+    return Message(name, to_json(key), *copy.deepcopy(pack(value, f"the signal {name}")))
 
 
 class Chunks(Output):
@@ -92,7 +98,7 @@ class State:
     id: int
     execution: Execution
     queue: str | None = None
-    arguments: Entry = dataclasses.field(default_factory=dict)
+    arguments: Entry = dataclasses.field(default_factory=dict)  # As `carried` gives them.
     started_ms: int = 0
     due_ms: int = 0
     journal: list[dict[str, Any]] = dataclasses.field(default_factory=list)
@@ -140,7 +146,7 @@ class TestInstance(Generic[T]):
     @property
     def args(self) -> dict[str, Any]:
         """The arguments with which it was started, by name and as plain JSON."""
-        return dict(from_json(self._instance.arguments))
+        return dict(as_json(self._instance.arguments["args"]))
 
     @property
     def state(self) -> str:
@@ -180,7 +186,7 @@ class TestInstance(Generic[T]):
             raise Error(f"the request {name} never gets a reply; the function waits for: {self._waits()}")
         if "error" in answers[0]:
             raise request_error(answers[0]["error"]["cause"], answers[0]["error"], self.id)
-        return from_json(answers[0]["value"], type, "the reply")
+        return unpack(answers[0]["value"], answers[0].get("types"), type, "the reply")
 
     def stream(self, name: str) -> list[Chunk]:
         """Returns the chunks that have been written to a stream so far, without those of replaced attempts."""
@@ -214,4 +220,4 @@ class TestInstance(Generic[T]):
                 last = last.__cause__
             last.__context__, last.__suppress_context__ = Error(failure["traceback"]), False  # For the test's report.
             raise error
-        return cast(T, from_json(end["value"], definition.result, "the result"))
+        return cast(T, unpack(end["value"], end.get("types"), definition.result, "the result"))

@@ -12,13 +12,14 @@ import weakref
 from typing import TYPE_CHECKING, Any, AsyncContextManager, Callable, Iterator, Mapping, NoReturn
 
 from .. import surroundings
+from ..coding import ENVELOPE
 from ..definitions import Definition
 from ..directories import check_name
 from ..errors import APIError, Error
 from ..execution import Entry
 from ..json_text import encode, parse_json
 from ..transport import Node, Transport
-from .instances import Message, State, TestInstance
+from .instances import Message, State, TestInstance, carried
 
 if TYPE_CHECKING:
     from .simulation import Simulation
@@ -109,13 +110,14 @@ class Routes(Transport):
     def _serve(self, method: str, parts: list[str], query: Entry, body: Any, wait: float) -> Any:
         subject, name, action, message = parts
         if subject == "workflows" and action == "start":
-            return self._row(self._start(name, body, query), wait)
+            return self._row(self._start(name, body if ENVELOPE in query else {"args": body}, query), wait)
         if subject == "workflows" and action == "starts":
-            return {"items": [{"id": self._start(name, each["args"], {**query, **each}).id} for each in body]}
+            return {"items": [{"id": self._start(name, carried(each, "args"), {**query, **each}).id} for each in body]}
         if subject == "workflows":
             before = self._simulation._keys.get(query["key"])
-            instance = self._start(name, body["args"], {**query, "reuse_key": True}, compares=False)
-            sent = self._send(instance, action, Message(message, _json(query, "signal_key"), body["value"]))
+            instance = self._start(name, carried(body, "args"), {**query, "reuse_key": True}, compares=False)
+            signal = Message(message, _json(query, "signal_key"), body["value"], body.get("types"))
+            sent = self._send(instance, action, signal)
             return {"id": instance.id, "started": instance is not before, **sent}
         instance = self._find(name)
         if (method, action) == ("GET", ""):
@@ -128,7 +130,8 @@ class Routes(Transport):
             _refuse(409, "conflict", f"workflow {instance.id} is not running")
         if action == "cancel":
             return self._simulation._later(0, lambda: self._simulation._cancel(instance))
-        return self._send(instance, action, Message(message, _json(query, "key"), body))
+        value, types = (body["value"], body["types"]) if ENVELOPE in query else (body, None)
+        return self._send(instance, action, Message(message, _json(query, "key"), value, types))
 
     def _find(self, name: str) -> State:
         is_key = name.startswith("key:")
@@ -146,7 +149,7 @@ class Routes(Transport):
             held.arguments, held.due_ms = arguments, min(simulation._now_ms + debounce, limit)
             return held
         if held and not debounce and not (held.end and query.get("reuse_key")):
-            if held.execution.definition.name != name or (compares and held.arguments != arguments):
+            if held.execution.definition.name != name or (compares and held.arguments["args"] != arguments["args"]):
                 _refuse(409, "idempotency_conflict", f"workflow {held.id} has the key {key}, and other arguments")
             return held
         definition = simulation._known.get(name) or simulation._started.get(name)
@@ -181,7 +184,7 @@ class Routes(Transport):
         end = instance.end or {}
         return {
             "id": instance.id, "process": instance.execution.definition.name, "state": handle.state,
-            "args": instance.arguments, "labels": instance.labels, "result": end.get("value"),
+            **instance.arguments, "labels": instance.labels, "result": end.get("value"), "types": end.get("types"),
             "error": f"{end['type']}: {end['error']}" if "error" in end else instance.reason,
             "failure": {**end, "message": end["error"]} if "error" in end else None,
         }

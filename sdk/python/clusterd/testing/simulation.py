@@ -23,19 +23,21 @@ from ..calls import Call, Result, convert_output, encode_step_result, failure_of
 from ..cancellation import is_delayed
 from ..client import Client
 from ..context import EPOCH
-from ..defaults import RUN_NAME
+from ..decoding import RUN_NAME
 from ..definitions import ATTRIBUTE, Definition, Target, definition_of
 from ..errors import Blocked, Error, NondeterminismError, StepError
 from ..execution import Entry, Execution, replay
-from ..json_text import parse_json
+from ..json_text import TypedText, parse_json
 from ..logs import collecting, log
 from ..middleware import around_step
+from ..sending import Packed, as_json
 from ..surroundings import entering
 from ..transport import Seconds, milliseconds, timestamp
-from ..values import MILLISECOND, from_json, to_json
+from ..values import MILLISECOND
 from ..worker import Worker
+from ..writing import to_json
 from .async_steps import run_async
-from .instances import Chunks, Message, State, TestInstance, message_of
+from .instances import Chunks, Message, State, TestInstance, carried, message_of
 from .routes import Routes
 from .turns import Turns
 
@@ -173,7 +175,7 @@ class Simulation:
 
     def _start(self, workflow: Any, args: Any, named: Any) -> TestInstance[Any]:
         definition = definition_of(workflow, "workflow")
-        instance = self._create(definition, copy.deepcopy(definition.bind(args, named)), {})
+        instance = self._create(definition, copy.deepcopy(definition.bind(args, named).members("args")), {})
         self.published = instance.published
         for after, action in self._script:
             self._later(after, functools.partial(action, instance))
@@ -250,7 +252,8 @@ class Simulation:
 
     def _create(self, definition: Definition, arguments: Any, options: Entry) -> State:
         number = len(self._instances) + 1
-        execution = Execution(_around_task(definition) if definition.kind == "task" else definition, number)
+        function = _around_task(definition, lambda: instance.arguments) if definition.kind == "task" else definition
+        execution = Execution(function, number)
         due_ms = self._now_ms + options.get("delay_ms", 0)
         instance = State(number, execution, options.get("queue"), arguments, self._now_ms, due_ms)
         self._instances[number] = instance
@@ -280,9 +283,9 @@ class Simulation:
         if instance.cancel:
             self._end(instance, {"op": "cancelled"})
         else:
-            arguments = _with_defaults(instance.execution.definition, arguments)
+            arguments = {**arguments, "args": _with_defaults(instance.execution.definition, arguments["args"])}
             seed = f"{self._seed}-{instance.id}"
-            self._record(instance, {"type": "start", "args": arguments, "first_ref": first_ref, "seed": seed})
+            self._record(instance, {"type": "start", **arguments, "first_ref": first_ref, "seed": seed})
 
     def _record(self, instance: State, outcome: Entry) -> None:
         """Delivers an outcome, and then the queued signals that the function waits for, oldest first."""
@@ -334,7 +337,7 @@ class Simulation:
     def _apply(self, instance: State, command: Entry) -> None:
         op, ref = command["op"], command.get("ref", 0)
         if op == "publish":
-            instance.published[command["name"]] = from_json(command["value"])
+            instance.published[command["name"]] = as_json(command["value"])
         elif op == "close":
             instance.closed.add(command["name"])
         elif op == "label":
@@ -344,7 +347,7 @@ class Simulation:
         elif op == "reply":
             request = instance.requests.pop(command["request"], None)
             if request and request.answer:
-                request.answer(_failed(command, "refused") if "error" in command else {"value": command["value"]})
+                request.answer(_failed(command, "refused") if "error" in command else carried(command))
         elif op == "unread":
             instance.requests.pop(ref, None)
             if not (signal := instance.taken.pop(ref)).has_returned and "dropped" not in command:
@@ -365,6 +368,7 @@ class Simulation:
         else:
             name = "" if "names" in command else command.get("name", op)
             instance.operations[ref] = {"type": "operation", "ref": ref, "op": op, "name": name}
+            instance.operations[ref].update({"accepts": command["accepts"]} if "accepts" in command else {})
             instance.journal.append(instance.operations[ref])
             if op != "changed":
                 instance.open[ref] = command
@@ -414,11 +418,11 @@ class Simulation:
     def _running(self, sender: State, command: Entry) -> State:
         key = command["instance_key"]
         if key not in self._keys or self._keys[key].end is not None:
-            self._keys[key] = self._create(self._definition(sender, command["workflow"]), command["args"], {})
+            self._keys[key] = self._create(self._definition(sender, command["workflow"]), carried(command, "args"), {})
         return self._keys[key]
 
     def _message(self, sender: State, command: Entry) -> Message:
-        message = Message(command["name"], command.get("key"), command.get("value"))
+        message = Message(command["name"], command.get("key"), command.get("value"), command.get("types"))
         if command["op"] == "ask":
             message.answer = lambda result: self._later(0, lambda: self._finish(sender, command["ref"], result))
         if "workflow" in command:
@@ -436,11 +440,11 @@ class Simulation:
     def _start_child(self, parent: State, command: Entry) -> None:
         ref, key = command["ref"], command.get("key")
         child = self._keys.get(key or "")
-        if child and child.arguments != command["args"]:
+        if child and child.arguments["args"] != command["args"]:
             refusal = _error("error", f"the key \"{key}\" already started workflow {child.id} with other arguments")
             return self._later(0, lambda: self._finish(parent, ref, refusal))
         if child is None:
-            child = self._create(self._definition(parent, command["name"]), command["args"], command)
+            child = self._create(self._definition(parent, command["name"]), carried(command, "args"), command)
             if key:
                 self._keys[key] = child
             if not command.get("detached"):
@@ -455,7 +459,7 @@ class Simulation:
             return
         result: Entry = _error("cancelled", child.reason or "the child was cancelled")
         if end["op"] != "cancelled":
-            result = {"value": end["value"]} if end["op"] == "return" else _failed(end)
+            result = carried(end) if end["op"] == "return" else _failed(end)
         for parent, ref in child.waiters:
             self._later(0, functools.partial(self._finish, parent, ref, result))
 
@@ -469,7 +473,7 @@ class Simulation:
         if command["op"] == "restart":
             instance.execution = Execution(instance.execution.definition, instance.id)
             instance.journal = []
-            self._later(0, lambda: self._begin(instance, command["args"]))
+            self._later(0, lambda: self._begin(instance, carried(command, "args")))
             return
         instance.end = command
         while instance.signals:
@@ -513,6 +517,7 @@ class Simulation:
                 del instance.signals[position], instance.open[ref]
                 instance.taken[ref] = signal
                 outcome = {"type": "result", "ref": ref, "name": signal.name, "value": signal.value}
+                outcome["types"] = signal.types
                 if signal.answer:  # The ref of the wait serves as the id of the request.
                     instance.requests[ref], outcome["request"] = signal, ref
                 return outcome
@@ -537,7 +542,7 @@ class Simulation:
         call = Call(place, self.client, instance.log)
         call._chunks = Chunks(instance, ref, number)
         call._make_link = lambda _: f"https://links.invalid/{instance.id}/{ref}"  # type: ignore[assignment]
-        convert: Callable[[Any], bytes] = functools.partial(encode_step_result, None)
+        convert: Callable[[Any], bytes] = functools.partial(encode_step_result, None, True)
         if command["op"] == "run":
             operation = instance.execution.open[ref]
             function = self._replaced.get(name, function_of(instance.execution, operation, call))
@@ -545,12 +550,13 @@ class Simulation:
             if not command.get("interruptible"):
                 instance.running.add(ref)
         elif name in self._replaced and name not in self._known and name not in instance.execution.invoked:
-            function = functools.partial(self._replaced[name], **from_json(command["args"]))
+            function = functools.partial(self._replaced[name], **as_json(command["args"]))
         else:
             definition = self._definition(instance, name)
-            arguments = definition.decode(copy.deepcopy(_with_defaults(definition, command["args"])))
+            given = copy.deepcopy(_with_defaults(definition, command["args"]))
+            arguments = definition.decode(given, command.get("args_types"))
             function = functools.partial(self._replaced.get(name, definition.function), **arguments)
-            settings, convert = definition.settings, functools.partial(encode_step_result, definition)
+            settings, convert = definition.settings, functools.partial(encode_step_result, definition, True)
             middleware = definition.middleware
         self.steps.append(name)
         if command["op"] != "start":
@@ -564,7 +570,8 @@ class Simulation:
         def report() -> None:
             instance.running.discard(ref)
             if isinstance(result, bytes):
-                self._finish(instance, ref, {"value": parse_json(result)})
+                types = parse_json(result.types) if isinstance(result, TypedText) else None
+                self._finish(instance, ref, Packed(parse_json(result), types).members())
             elif result["retry"] and number <= settings.get("retries", 0 if command["op"] == "start" else 2):
                 delay = min(settings.get("backoff_ms", 1000) << (number - 1), settings.get("backoff_max_ms", 60_000))
                 self._later(result.get("retry_after_ms", delay), lambda: self._attempt(instance, command, number + 1))
@@ -576,13 +583,14 @@ class Simulation:
         self._later(0 if self._seed is None else self._random.randrange(1000), report)
 
 
-def _around_task(task: Definition) -> Definition:
+def _around_task(task: Definition, given: Callable[[], Entry]) -> Definition:
     """Returns a workflow that does what the cluster does for a plain task."""
     encoded_as = task.hints.get("return", Any)  # The result of a Django task is decoded in another way.
 
     async def run(ctx: Context, /, **arguments: Any) -> Any:
         try:
-            return await ctx._invoke("call", Target(task.name, to_json(arguments), encoded_as, task))
+            packed = Packed(arguments, given().get("args_types"))
+            return await ctx._invoke("call", Target(task.name, packed, encoded_as, task))
         except StepError as error:
             failure = {"error": error.message, "type": error.type, "traceback": error.traceback}
             ctx._execution.end("fail", {**failure, "details": to_json(error.details)})
@@ -635,8 +643,7 @@ def _invoke(call: Call, function: Callable[[], Any], convert: Callable[[Any], by
 
 def _commands(execution: Execution, outcomes: Any) -> list[Entry]:
     try:
-        # The function may change its arguments, and a replay needs them as they were.
-        execution.deliver(*[copy.deepcopy(each) if each["type"] == "start" else each for each in outcomes])
+        execution.deliver(*copy.deepcopy(outcomes))  # The function may change a value, which a replay needs as it was.
         execution.conclude()
     except Blocked as error:
         kind = NondeterminismError if error.reason == "mismatch" else Error

@@ -25,16 +25,19 @@ export interface Mismatch {
   message: string;
 }
 
+type StoredArguments = { args: unknown; args_types?: unknown };
+
 async function mismatchOf(
   transport: Transport,
   execution: Execution,
-  args: unknown,
+  stored: StoredArguments,
   doubts: string[],
 ): Promise<string | undefined> {
   try {
     const path = route`/v1/instances/${execution.instance}/journal`;
     const journal = await readJournal((request) => transport.request(request), transport.coder, path, {});
-    if (journal.outcomes.length === 0) return await mismatchOfArguments(transport, execution.code.schema, args, doubts);
+    if (journal.outcomes.length === 0)
+      return await mismatchOfArguments(transport, execution.code.schema, stored, doubts);
     execution.doubts = doubts;
     return (await replay(execution, journal)).blocked?.message;
   } catch (error) {
@@ -48,12 +51,13 @@ async function mismatchOf(
 async function mismatchOfArguments(
   transport: Transport,
   schema: Schema | undefined,
-  stored: unknown,
+  stored: StoredArguments,
   doubts: string[],
 ): Promise<string | undefined> {
   if (!schema) return undefined;
   try {
-    const given = unpack((await transport.coder.open({ args: stored })).args);
+    const { args, args_types } = await transport.coder.open(stored);
+    const given = unpack(args, args_types);
     const result = await schema["~standard"].validate(outline(given));
     if (result.issues) return describeIssues("arguments", result.issues);
     const renamed = renamedArgument(schema, given, result.value);
@@ -68,12 +72,12 @@ export async function check(client: Client, functions: Functions, strict: boolea
   const { workflows, tasks, settings } = functions;
   async function* unfinished(process: string) {
     for (const state of ["running", "paused"])
-      yield* client.transport.list<Instance>("/v1/instances", { process, state });
+      yield* client.transport.list<Instance & StoredArguments>("/v1/instances", { process, state });
   }
   async function* allExecutions() {
     for (const [workflow, code] of workflows)
-      for await (const { id, args } of unfinished(workflow))
-        yield [new Execution(workflow, id, code).fresh(), args] as const;
+      for await (const { id, args, args_types } of unfinished(workflow))
+        yield [new Execution(workflow, id, code).fresh(), { args, args_types }] as const;
   }
   const executions = allExecutions();
   const found = new Map<number, Mismatch>();
@@ -93,8 +97,10 @@ export async function check(client: Client, functions: Functions, strict: boolea
   };
   for (const workflow of tasks.keys()) {
     const { schema } = settings.get(workflow) as { schema?: Schema };
-    for await (const { id, args } of schema ? unfinished(workflow) : [])
-      await judge(id, workflow, (doubts) => mismatchOfArguments(client.transport, schema, args, doubts));
+    for await (const { id, args, args_types } of schema ? unfinished(workflow) : [])
+      await judge(id, workflow, (doubts) =>
+        mismatchOfArguments(client.transport, schema, { args, args_types }, doubts),
+      );
   }
   await Promise.all(Array.from({ length: PARALLEL }, checkSome));
   return [...found.values()].sort((left, right) => left.instance - right.instance);

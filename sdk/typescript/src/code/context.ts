@@ -8,7 +8,7 @@ import { ORIGIN } from "../middleware.js";
 import { checkLabel, linkMembers, type InstanceId, type LinkOptions } from "../options.js";
 import { openStream, type Stream } from "../outbox.js";
 import { checked, checkMethods } from "../signatures.js";
-import { decode, unpack, unpackExact, type Json } from "../values.js";
+import { decode, packBare, unpack, unpackExact, type Json } from "../values.js";
 import type { Execution } from "./execution.js";
 import type {
   AskOptions,
@@ -22,15 +22,7 @@ import type {
   SignalWaitOptions,
 } from "./handles.js";
 import type { Success } from "./journal.js";
-import {
-  childMembers,
-  encodeArguments,
-  encodeName,
-  encodeValue,
-  member,
-  runMembers,
-  targetMembers,
-} from "./members.js";
+import { childMembers, encodeName, member, runMembers, targetMembers, valueMembers } from "./members.js";
 import type { Origin } from "./operations.js";
 import { Pending, REF, Unread, watchRaces } from "./pending.js";
 import { Received } from "./request.js";
@@ -148,7 +140,7 @@ export class Context<Args = object> {
     op: string,
     name: string,
     members: string,
-    { convert = unpack, run, instance, isDetached }: IssueOptions = {},
+    { convert, run, instance, isDetached }: IssueOptions = {},
   ): Issued<T> {
     const execution = this.#durable;
     let settle!: (value: unknown) => void;
@@ -161,7 +153,13 @@ export class Context<Args = object> {
     const resolve = (outcome: Success) => {
       if (op === "signal") (execution.unread ??= new Unread()).receive(outcome, operation);
       if (op === "run" && outcome.isPlain) return settle(outcome.value);
-      settle(WITHOUT_RESULT.includes(op) ? undefined : convert(outcome.value, outcome));
+      settle(
+        WITHOUT_RESULT.includes(op)
+          ? undefined
+          : convert
+            ? convert(outcome.value, outcome)
+            : unpack(outcome.value, outcome.types),
+      );
     };
     const ref = execution.issue({ op, name, resolve, reject, instance, isDetached }, members, run);
     operation[REF] = ref;
@@ -215,7 +213,7 @@ export class Context<Args = object> {
   link(name: string, options: LinkOptions = {}): Operation<string> {
     checkOptions("ctx.link()", options, ["ttlMs", "key"]);
     encodeName(name);
-    const args = [encodeValue(linkMembers(name, options), "the key")];
+    const args = [packBare(linkMembers(name, options), "the key")];
     const run = new Run(this.#execution, "link", createLink, args, RUN_TIMEOUT_MS);
     [run.waitsForCall, run.isUnchanged] = [true, () => true];
     return this.#issue("run", "link", ',"name":"link"', { convert: unpackExact, run });
@@ -231,7 +229,7 @@ export class Context<Args = object> {
   call<T = unknown>(step: string, args?: object): Operation<T>;
   call(step: string | Step<never>, args: unknown = {}): Operation<unknown> {
     const name = nameOf(step);
-    return this.#issue("call", name, `,"name":${encodeName(name)},"args":${encodeArguments(args)}`);
+    return this.#issue("call", name, `,"name":${encodeName(name)}${this.#arguments(args, "call", name)}`);
   }
 
   /**
@@ -243,7 +241,7 @@ export class Context<Args = object> {
   start<T = unknown>(workflow: string, args?: object, options?: ChildOptions): Child<T>;
   start(workflow: string | Workflow<never>, args: unknown = {}, options: ChildOptions = {}): Child<unknown> {
     const name = nameOf(workflow);
-    const members = `,"name":${encodeName(name)},"args":${encodeArguments(args)}${childMembers(options)}`;
+    const members = `,"name":${encodeName(name)}${this.#arguments(args, "start", name)}${childMembers(options)}`;
     const operation = this.#issue("start", name, members, { isDetached: options.detached });
     (this.#execution.children ??= new Map()).set(operation[REF], operation);
     const child = member("child", operation[REF]);
@@ -262,8 +260,13 @@ export class Context<Args = object> {
     return Object.assign(operation, checkMethods("child", methods));
   }
 
+  #arguments(args: unknown, op: string, name: string): string {
+    return valueMembers(this.#durable, "args", args, "the arguments", { op, name });
+  }
+
   #message<T>(op: string, to: string, name: string, value: unknown, options: AskOptions, how?: IssueOptions) {
-    const rest = `,"name":${encodeName(name)}${member("key", options.key)}${member("value", value ?? null)}`;
+    const sent = valueMembers(this.#durable, "value", value ?? null, "value", { op, name });
+    const rest = `,"name":${encodeName(name)}${member("key", options.key)}${sent}`;
     return this.#issue<T>(op, name, to + rest + member("timeout_ms", wholeNumber("timeoutMs", options.timeoutMs)), how);
   }
 
@@ -273,7 +276,8 @@ export class Context<Args = object> {
    */
   send(instance: InstanceId, name: string, value?: unknown, options: SendOptions = {}): Operation<void> {
     checkOptions("ctx.send()", options, ["key", "start", "redeliver"]);
-    return this.#message("send", targetMembers(instance, options), name, value, options);
+    const to = targetMembers(instance, options, (args) => this.#arguments(args, "send", name));
+    return this.#message("send", to, name, value, options);
   }
 
   /**
@@ -284,7 +288,8 @@ export class Context<Args = object> {
   ask<T = unknown>(instance: InstanceId, name: string, value?: unknown, options: AskOptions = {}): Operation<T> {
     checkOptions("ctx.ask()", options, ["key", "start", "timeoutMs"]);
     const how = { instance: typeof instance === "number" ? instance : undefined };
-    return this.#message("ask", targetMembers(instance, options), name, value, options, how);
+    const to = targetMembers(instance, options, (args) => this.#arguments(args, "ask", name));
+    return this.#message("ask", to, name, value, options, how);
   }
 
   /**
@@ -449,7 +454,7 @@ export class Context<Args = object> {
 
   /** Sets a value that `client.published` returns, also after the end. Each one is also an event in the history. */
   publish(name: string, value: unknown): void {
-    this.#durable.tell("publish", `,"name":${encodeName(name)},"value":${encodeValue(value, "the published value")}`);
+    this.#durable.tell("publish", `,"name":${encodeName(name)},"value":${packBare(value, "the published value")}`);
   }
 
   /** Sets a label of this instance, or removes it with `null`. */
@@ -461,7 +466,7 @@ export class Context<Args = object> {
   /** Returns a stream of this instance. A replay does not repeat its chunks. Inside a run, use `call.stream`. */
   stream<T = unknown>(name: string): Stream<T> {
     const close = () => this.#durable.tell("close", member("name", name));
-    return openStream(name, this.#execution.warn, (text) => this.#durable.write(name, text), close);
+    return openStream(name, (text) => this.#durable.write(name, text), close);
   }
 
   /** Adds a line, formatted as by `console.log`, to `workflow logs`. A replay does not repeat it. */
@@ -490,7 +495,7 @@ export class Context<Args = object> {
   restart(args: Args): Promise<never> {
     let reject!: (error: unknown) => void;
     const never = new Promise<never>((_, fail) => (reject = fail));
-    this.#durable.restart(encodeArguments(args ?? {}), reject);
+    this.#durable.restart(this.#arguments(args ?? {}, "restart", ""), reject);
     return never;
   }
 }

@@ -8,7 +8,7 @@ import { isObject } from "./defaults.js";
 export interface Difference {
   /** It completes the sentence "the schema of arguments …". */
   text: string;
-  /** If this is false, `check` only warns. */
+  /** If this is false, the function gets the recorded data in its type, and `check` only warns. */
   fails: boolean;
 }
 
@@ -56,8 +56,8 @@ function refusals(given: unknown, kept: unknown, issues: readonly Issue[]): Diff
     const isType = code === "invalid_type";
     // The earlier schema may have converted the input to the type that the present one asks for.
     if (!(isType || WRONG_CHOICE.test(code)) || typeName(input) !== typeName(old)) return [];
-    const text = `now refuses ${keys.map(String).join(".") || "the value"}, which the function gets as it was recorded`;
-    return [{ text: `${text}: ${message}`, fails: isType && input !== undefined }];
+    const text = `now refuses ${keys.map(String).join(".") || "the value"}, which it has accepted`;
+    return [{ text: `${text}: ${message}`, fails: true }];
   });
 }
 
@@ -99,7 +99,7 @@ export function findDifferences(
     for (const key of added && isObject(input) ? Object.keys(fresh) : []) {
       const inside = `${path}.${key}`;
       if (memberOf(input, key) === undefined || probed.has(inside) || !probed.add(inside) || declares(inside)) continue;
-      found.push({ text: `has no field for ${placeOf(inside)}, and would use a default for ${added}`, fails: false });
+      found.push({ text: `has no field for ${placeOf(inside)}, and would use a default for ${added}`, fails: true });
       break;
     }
   };
@@ -113,8 +113,8 @@ export function findDifferences(
     } else if (typeName(old) !== typeName(fresh)) {
       // A schema that reads the clock may replace a value with null, as for a coupon that has expired.
       if (fresh === null || (old === null && input !== null)) return;
-      const text = `now gives ${typeName(fresh)} for ${place}, but the function gets the recorded ${typeName(old)}`;
-      found.push({ text, fails: jsonKind(old) !== jsonKind(fresh) });
+      const text = `now gives ${typeName(fresh)} for ${place}, but the journal has ${typeName(old)}`;
+      found.push({ text, fails: true });
     } else if (isObject(old) && isObject(fresh) && jsonKind(old) !== "string" && lengthOf(old) === lengthOf(fresh)) {
       if (seen.has(old)) return;
       seen.add(old);
@@ -136,17 +136,17 @@ export function findDifferences(
   const replaced = lost.find(
     ({ isSent, value }) => isSent || !taken.some((each) => isDeepStrictEqual(each.value, value)),
   );
-  if (replaced && taken[0])
+  // A default that is only dropped has no successor: each field without a member has its recorded default.
+  if (replaced && taken.some(({ isNew, value }) => isNew || value === undefined || lost.some(({ isSent }) => isSent)))
     found.push({
-      text: `would lose the field ${replaced.place}, and use a default for ${taken[0].place}`,
-      // Otherwise all were defaults before, as when an unused field was removed.
-      fails: taken[0].isNew || lost.some(({ isSent }) => isSent),
+      text: `would lose the field ${replaced.place}, and use a default for ${taken[0]!.place}`,
+      fails: true,
     });
   // A schema that looks for other fields adds its new members to the kept value, so the function gets those.
   for (const [from, old] of hasOtherFields ? [] : gone) {
     const to = [...gained].find(([, fresh]) => holds(fresh, old))?.[0];
     if (to === undefined) continue;
-    return [...found, { text: `now moves ${from} to ${to}, but the function gets the recorded ${from}`, fails: false }];
+    return [...found, { text: `now moves ${from} to ${to}, but the journal has ${from}`, fails: true }];
   }
   return found;
 }

@@ -7,6 +7,7 @@ import { describeIssues, type Schema, type WorkflowCode } from "../definitions.j
 import { CancelledError, ClusterdError, describe, StepError } from "../errors.js";
 import { leavesBodyAlone, RECEIVED, through } from "../middleware.js";
 import { Outbox } from "../outbox.js";
+import { membersOf } from "../packed.js";
 import { pack, packExact, sendableText, unpack, unpackExact } from "../values.js";
 import { noteDifferences, noteRenamed, reportChange } from "./changes.js";
 import { Closing } from "./closing.js";
@@ -27,6 +28,7 @@ import { currentPlayer, takeTurns } from "./turns.js";
 import { addNewMembers, DEFAULTS, fieldsOf, fromPart, isUnchanged, pathsRead, toPart } from "./verdicts.js";
 import type { Verdict } from "./verdicts.js";
 
+const REFUSED = "clusterd:refused-value";
 const WARNINGS_MAX = 100;
 const COMMANDS_MAX = 200_000; // Twice the operations of a journal, so only an endless loop gets here.
 
@@ -252,7 +254,7 @@ export class Execution {
     this.#retrying.resume("ref" in outcome ? outcome.ref : -outcome.seq);
     if (outcome.type === "start") {
       this.#firstRef = this.#nextRef = outcome.first_ref;
-      const args = unpack(outcome.args);
+      const args = unpack(outcome.args, outcome.args_types);
       void this.#context.runInAsyncScope(() => scopes.run({ player: this }, () => this.#main(args)));
     } else if (outcome.type === "cancel") {
       this.#cancelled = true;
@@ -306,8 +308,8 @@ export class Execution {
       };
       const result = await through(middleware, "workflow", ctx, schema ? checked : () => body(ctx, args as never));
       if (!this.#isAlive()) return;
-      const value = pack(result, "the workflow's result", this.warn);
-      const end = () => this.#end(`{"op":"return","value":${value}}`, "returns", { state: "completed" });
+      const members = membersOf("value", pack(result, "the workflow's result"), this.origin.isOld);
+      const end = () => this.#end(`{"op":"return",${members}}`, "returns", { state: "completed" });
       // It may return without awaiting its restart.
       (this.#closing ??= new Closing(this, this.#open, "return", end)).reject = undefined;
     } catch (error) {
@@ -379,12 +381,10 @@ export class Execution {
     const probe = (without?: string) => scopes.run({ player: this, isProbe: true }, pathsRead, schema, given, without);
     const read = () => (paths ??= probe());
     const fields = () => fieldsOf(read());
-    const accepted = (kept: unknown) =>
-      this.#record(() => ({
-        of,
-        fields: fields(),
-        output: isUnchanged(given, kept) ? undefined : toPart(kept, this.warn),
-      }));
+    const accepted = (kept: unknown, isNew = false) => {
+      const output = isUnchanged(given, kept) ? undefined : toPart(kept, isNew);
+      this.#record(() => ({ of, fields: fields(), output }));
+    };
     if (!recorded) {
       // A journal without a record gets one only for a value that the schema changes. Invalid arguments need none: they
       // fail the instance, and a retry asks the schema again.
@@ -392,7 +392,11 @@ export class Execution {
       const renamed = isAlive ? renamedMember(given, output, given, this.trial ? undefined : read) : undefined;
       if (renamed && this.doubts) this.doubts.push(`the schema of ${what} ${renamed}`);
       else noteRenamed(this, what, renamed);
-      if (!failure && (isNew || (isAlive && !isUnchanged(given, output)))) accepted(output);
+      try {
+        if (!failure && (isNew || (isAlive && !isUnchanged(given, output)))) accepted(output, isNew);
+      } catch (error) {
+        failure = { error };
+      }
       if (!failure) return output as T;
       const { error } = failure;
       if (isNew && of !== "start") this.#record(() => ({ of, error: sendableText(describe(error).message, 4000) }));
@@ -624,6 +628,18 @@ export class Execution {
     return this.#changes.get(name)!;
   }
 
+  /**
+   * Whether a value that would arrive changed is refused. Release 0.10 has sent such values, so until the journal has
+   * the first refusal, an operation that it has next was accepted.
+   */
+  refuses(operation?: { op: string; name: string }): boolean {
+    if (this.changed(REFUSED, `"${REFUSED}"`)) return true;
+    let ref = this.#nextRef;
+    while (this.#recorded?.has(ref) && isOptional(this.#recorded.get(ref)!)) ref++;
+    const next = this.#recorded?.get(ref);
+    return operation ? next?.op !== operation.op || next.name !== operation.name : !this.isAnswered;
+  }
+
   /** Issues a command that is not an operation, and that a replay does not repeat. */
   tell(op: string, members: string): void {
     if (this.#mayAct() && !this.isAnswered) this.commands.push({ text: `{"op":"${op}"${members}}` });
@@ -643,10 +659,10 @@ export class Execution {
   }
 
   /** Calls `reject` instead if a result has overtaken a cancellation, which the function is about to get. */
-  restart(args: string, reject: (error: unknown) => void): void {
+  restart(members: string, reject: (error: unknown) => void): void {
     if (!this.#mayAct() || this.#closing) return;
     if (this.#cancelHasWaited && !this.#cancelled) return void (this.#stopRestart = reject);
-    const end = () => this.#end(`{"op":"restart","args":${args}}`, "restarts");
+    const end = () => this.#end(`{"op":"restart"${members}}`, "restarts");
     (this.#closing = new Closing(this, this.#open, "restart", end)).reject = reject;
   }
 

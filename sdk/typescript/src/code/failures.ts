@@ -1,7 +1,6 @@
 // Tells whether a function may end: it keeps the promises of the function that were
 // rejected and that nothing awaits, and what is known about the operations that their errors come from.
 import { CancelledError, describe, RequestError, StepError, TimeoutError } from "../errors.js";
-import type { Warn } from "../values.js";
 import { isStep, type NewOperation, type Open } from "./operations.js";
 import { isHandled } from "./turns.js";
 
@@ -25,7 +24,7 @@ export class Failures {
   #last?: { ref: number; seq: number }; // The last failure of a step or a child.
   #pruneAt = PRUNE_AT_LEAST;
 
-  constructor(private readonly warn: Warn) {}
+  constructor(private readonly warn: (message: string) => void) {}
 
   /** Returns the error of an operation, after noting where it comes from. */
   of({ ref, seq }: { ref: number; seq: number }, { op, isDetached }: Open, error: Error): Error {

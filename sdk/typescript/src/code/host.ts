@@ -183,7 +183,7 @@ export class Host {
       const attempt = new Attempt(assignment, this.client, (text) => this.session.log(call, text));
       attempt.outbox.connect(this.#uplink, call);
       const options = { plain: !settings.has(process), timeoutMs: timeout_ms || undefined };
-      return finishWith(attempt, startStep(handlers, this.slots, attempt, input, options), finish);
+      return finishWith(attempt, startStep(handlers, this.slots, attempt, assignment, options), finish);
     }
     const { activation } = input as { activation?: Activation };
     if (!activation) return this.#startRun(assignment, finish);

@@ -13,12 +13,13 @@ export interface Failure {
 }
 
 export type Outcome = { seq: number; time_ms: number } & (
-  | { type: "start"; args: unknown; first_ref: number; seed: string }
+  | { type: "start"; args: unknown; args_types?: unknown; first_ref: number; seed: string }
   | {
       type: "result";
       ref: number;
       name?: string;
       value: unknown;
+      types?: unknown;
       request?: number;
       traceparent?: string;
       strict?: boolean;

@@ -1,9 +1,10 @@
 // Checks the arguments of operations, and writes them as the members of commands. Each member begins with a comma.
 import { checkOptions, integerIn, nameOf, ofType, wholeNumber } from "../definitions.js";
 import { checkLabels, idOf, keyToStart, type InstanceId } from "../options.js";
-import { encode, pack } from "../values.js";
+import { membersOf } from "../packed.js";
+import { encode, pack, packBare } from "../values.js";
+import type { Execution } from "./execution.js";
 import type { ChildOptions, RunOptions, SendOptions } from "./handles.js";
-import { runningFunction } from "./turns.js";
 
 const NAME_BYTES = 256;
 const COUNT_MAX = 1_000_000;
@@ -28,19 +29,23 @@ export function encodeName(name: string): string {
   return encode(name, "the name");
 }
 
-export function encodeValue(value: unknown, what: string): string {
-  return pack(value, what, runningFunction()?.warn);
-}
-
-export function encodeArguments(args: unknown): string {
-  const text = encodeValue(args, "the arguments");
-  if (text[0] !== "{") throw new TypeError("the arguments must be an object with a member for each parameter");
-  return text;
+/** The members for the arguments or the value of an operation, or of a reply or an end without `operation`. */
+export function valueMembers(
+  execution: Execution,
+  name: "args" | "value",
+  value: unknown,
+  what: string,
+  operation?: { op: string; name: string },
+): string {
+  const packed = pack(value, what, () => execution.refuses(operation));
+  if (name === "args" && packed[0] !== "{")
+    throw new TypeError("the arguments must be an object with a member for each parameter");
+  return `,${membersOf(name, packed, execution.origin.isOld)}`;
 }
 
 /** A member of a command, or nothing if it has no value. */
 export function member(name: string, value: unknown): string {
-  return value === undefined ? "" : `,"${name}":${encodeValue(value, name)}`;
+  return value === undefined ? "" : `,"${name}":${packBare(value, name)}`;
 }
 
 export function runMembers(options: RunOptions): string {
@@ -76,7 +81,11 @@ export function childMembers(options: ChildOptions): string {
 }
 
 /** Names the instance that an operation is for, and how to start it. */
-export function targetMembers(instance: InstanceId, { start, redeliver }: SendOptions = {}): string {
+export function targetMembers(
+  instance: InstanceId,
+  { start, redeliver }: SendOptions = {},
+  argsOf?: (args: unknown) => string,
+): string {
   if (redeliver && !start) throw new TypeError("the option redeliver needs start");
   if (start) keyToStart(instance, start, ["workflow", "args"]);
   if (typeof instance !== "object" || instance === null)
@@ -84,6 +93,6 @@ export function targetMembers(instance: InstanceId, { start, redeliver }: SendOp
   idOf(instance);
   const key = member("instance_key", ofType("key", instance.key, "string"));
   if (!start) return key;
-  const args = `,"args":${encodeArguments(start.args ?? {})}`;
+  const args = argsOf!(start.args ?? {});
   return key + member("workflow", nameOf(start.workflow)) + args + member("redeliver", redeliver ? true : undefined);
 }

@@ -3,11 +3,11 @@ import { checkOutsideRun } from "../ambient.js";
 import { ClusterdError, describe } from "../errors.js";
 import { maskJson } from "../secrets.js";
 import { checkMethods } from "../signatures.js";
-import { encode, sendableText, unpack } from "../values.js";
+import { encode, packBare, sendableText, unpack } from "../values.js";
 import type { Execution } from "./execution.js";
 import type { Request } from "./handles.js";
 import type { Success } from "./journal.js";
-import { encodeValue } from "./members.js";
+import { valueMembers } from "./members.js";
 
 export class Received<T> implements Request<T> {
   value: T;
@@ -23,7 +23,7 @@ export class Received<T> implements Request<T> {
     outcome: Success,
     execution: Execution,
   ) {
-    this.value = unpack(outcome.value) as T;
+    this.value = unpack(outcome.value, outcome.types) as T;
     this.traceparent = outcome.traceparent;
     this.strict = outcome.strict === true;
     this.#id = outcome.request;
@@ -39,13 +39,13 @@ export class Received<T> implements Request<T> {
 
   reply = (value: unknown = null): void => {
     checkOutsideRun("reply()");
-    this.#send(`,"value":${encodeValue(value, "the reply")}`);
+    this.#send(valueMembers(this.#execution, "value", value, "the reply"));
   };
 
   refuse = (message: string, details?: unknown): void => {
     checkOutsideRun("refuse()");
     if (typeof message !== "string" || message === "") throw new TypeError("refuse() needs a message");
-    const more = details === undefined ? "" : `,"details":${maskJson(encodeValue(details, "the details"))}`;
+    const more = details === undefined ? "" : `,"details":${maskJson(packBare(details, "the details"))}`;
     this.#send(`,"error":${encode(sendableText(message, 4000))}${more}`);
   };
 

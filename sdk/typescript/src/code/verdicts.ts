@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import type { Schema } from "../definitions.js";
 import { ConversionError } from "../converters.js";
 import { comparePlain } from "../plain.js";
-import { encodeExact, type Warn } from "../values.js";
+import { encodeExact } from "../values.js";
 import { canBeRecorded, isObject, setMember } from "./defaults.js";
 
 /** The name of the run that records a verdict. */
@@ -29,6 +29,18 @@ function isRecord(value: unknown): value is Record<string, unknown> {
   return isObject(value) && Object.getPrototypeOf(value) === Object.prototype;
 }
 
+function isCollection(value: unknown): value is Map<unknown, unknown> | Set<unknown> {
+  return value instanceof Map || value instanceof Set;
+}
+
+/** Returns a copy in which each Map and Set is an array of its values, so that a comparison looks inside. */
+export function withArrays(value: unknown, around: unknown[] = []): unknown {
+  if (around.includes(value)) return value;
+  const inside = (part: unknown) => (isObject(part) ? withArrays(part, [...around, value]) : part);
+  if (Array.isArray(value) || isCollection(value)) return Array.from(value.values(), inside);
+  return isRecord(value) ? Object.fromEntries(Object.entries(value).map(([key, part]) => [key, inside(part)])) : value;
+}
+
 /** Whether two values are the same, also in the order of their members. */
 export function isUnchanged(input: unknown, output: unknown): boolean {
   try {
@@ -40,21 +52,24 @@ export function isUnchanged(input: unknown, output: unknown): boolean {
   return canBeRecorded(output) && canBeRecorded(input) && encodeExact(input) === encodeExact(output);
 }
 
-export function toPart(value: unknown, warn: Warn, around: unknown[] = []): Part {
+/** With `isNew`, it throws TypeError for a part that a replay would have to take from the schema again. */
+export function toPart(value: unknown, isNew: boolean, around: unknown[] = []): Part {
   if (canBeRecorded(value)) return { value };
   const type = isObject(value) && !Array.isArray(value) ? (Object.getPrototypeOf(value) as object | null) : null;
   if (type === URL.prototype) return { url: String(value) };
-  if (value instanceof Map || value instanceof Set)
-    warn("a replay may get another value, because a schema has made a Map or Set that cannot be recorded");
-  else if (type && type !== Object.prototype && Object.keys(value as object).length === 0)
-    warn(
-      `a replay may get another value, because a schema has made an instance of ${type.constructor?.name}, ` +
-        "which has no public members to record; call registerConverter() for the class",
+  if (isNew && (value instanceof Map || value instanceof Set))
+    throw new TypeError(
+      "a schema has made a Map or Set that cannot be recorded; call registerConverter() for its items",
+    );
+  if (isNew && type && type !== Object.prototype && Object.keys(value as object).length === 0)
+    throw new TypeError(
+      `a schema has made an instance of ${type.constructor?.name}, which has no public members to record; ` +
+        "call registerConverter() for the class",
     );
   if (!isObject(value) || around.includes(value)) return { kind: "instance", members: [] };
   return {
     kind: Array.isArray(value) ? "array" : isRecord(value) ? "object" : "instance",
-    members: Object.entries(value).map(([key, member]) => [key, toPart(member, warn, [...around, value])]),
+    members: Object.entries(value).map(([key, member]) => [key, toPart(member, isNew, [...around, value])]),
   };
 }
 
@@ -76,6 +91,8 @@ export function fromPart(part: Part, fresh: unknown): unknown {
 
 /** Gives `kept` the members that only `fresh` has. Returns whether there were any. */
 export function addNewMembers(kept: unknown, fresh: unknown): boolean {
+  if (isCollection(kept) && isCollection(fresh) && kept.size === fresh.size)
+    return addNewMembers([...kept.values()], [...fresh.values()]);
   if (kept === fresh || !isObject(fresh) || !(isRecord(kept) || Array.isArray(kept))) return false;
   const added = Object.entries(fresh).filter(([key, member]) =>
     Object.hasOwn(kept, key)
@@ -112,8 +129,10 @@ class Place implements ProxyHandler<object> {
 
   /** Returns a copy of a value, whose objects note the keys that are looked up in them. */
   watch(value: unknown): unknown {
-    if (Array.isArray(value)) {
+    if (Array.isArray(value) || isCollection(value)) {
       const items = (this.#items ??= new Place(`${this.path}[]`, this.paths, this.without));
+      if (value instanceof Map) return new Map(Array.from(value, ([key, item]) => [key, items.watch(item)]));
+      if (value instanceof Set) return new Set(Array.from(value, (item) => items.watch(item)));
       return value.map((item) => items.watch(item));
     }
     if (!isRecord(value)) return value;

@@ -2,10 +2,11 @@
 import type { Call } from "../calls.js";
 import { nameOf, type Arguments, type Step, type Workflow } from "../definitions.js";
 import { ClusterdError, RequestError, WorkflowError } from "../errors.js";
+import { unpackText } from "../packed.js";
 import type { Chunk } from "../records.js";
 import { checkCall, checkMethods } from "../signatures.js";
 import { attach, detach } from "../surroundings.js";
-import { decode, pack, unpack, type Json } from "../values.js";
+import { pack, unpack, type Json } from "../values.js";
 import type { Worker } from "../worker.js";
 import type { Model, Reply } from "./model.js";
 import { FAULTS, World, type Faults, type TestStartOptions } from "./world.js";
@@ -144,7 +145,7 @@ export class TestCluster {
   ): TestInstance<Json<Result>>;
   start<T = unknown>(workflow: string, args?: object, options?: TestStartOptions): TestInstance<T>;
   start(workflow: string | Workflow<never>, args: unknown = {}, options: TestStartOptions = {}): TestInstance<unknown> {
-    const model = this.#world.start(nameOf(workflow), decode(pack(args, "the arguments")), options)?.model;
+    const model = this.#world.start(nameOf(workflow), pack(args, "the arguments"), options)?.model;
     if (!model) throw new ClusterdError(`the worker has no workflow ${nameOf(workflow)}`);
     return this.#handle(model);
   }
@@ -154,7 +155,7 @@ export class TestCluster {
       id: model.id,
       name: model.workflow,
       get args() {
-        return unpack(model.args) as Record<string, unknown>;
+        return unpackText(model.args) as Record<string, unknown>;
       },
       get state() {
         return model.state;
@@ -169,7 +170,7 @@ export class TestCluster {
         return model.logged;
       },
       signal: (name, value = null, { key, delayMs = 0 } = {}) => {
-        const copy = decode(pack(value, "the signal"));
+        const copy = pack(value, "the signal");
         this.#world.later(delayMs, () => model.signal(name, key, copy));
       },
       request: (name, value = null, { key } = {}) => this.#request(model, name, key, value),
@@ -186,7 +187,7 @@ export class TestCluster {
   }
 
   async #request<T>(model: Model, name: string, key: unknown, value: unknown): Promise<T> {
-    const copy = decode(pack(value, "the request"));
+    const copy = pack(value, "the request");
     let reply: Reply | undefined;
     this.#world.later(0, () => {
       if (model.state === "running") model.signal(name, key, copy, { respond: (given) => (reply = given) });
@@ -195,12 +196,12 @@ export class TestCluster {
     await this.#world.proceed(Infinity, () => reply !== undefined);
     if (!reply) throw new ClusterdError(`${model.workflow} waits without replying to the request ${name}`);
     if ("error" in reply) throw new RequestError(reply.error.cause, reply.error, model.id);
-    return unpack(reply.value) as T;
+    return unpackText(reply.value) as T;
   }
 
   async #result(model: Model): Promise<unknown> {
     await this.#world.proceed(Infinity, () => model.state !== "running");
-    if (model.state === "completed") return unpack(model.result);
+    if (model.state === "completed") return unpackText(model.result);
     if (model.state === "running")
       throw new ClusterdError(`${model.workflow} waits for a signal that nothing will send`);
     const error = new WorkflowError(

@@ -11,9 +11,10 @@ import type { Run } from "../code/run.js";
 import type { WorkflowCode } from "../definitions.js";
 import { ClusterdError, NondeterminismError, type SentCause } from "../errors.js";
 import type { Outbox, Uplink } from "../outbox.js";
+import { messageOf, packedIn, split, unpackText } from "../packed.js";
 import type { Chunk } from "../records.js";
 import { surroundingsOfCalls } from "../surroundings.js";
-import { decode, encodePlain, unpack } from "../values.js";
+import { decode, encodePlain, type Packed } from "../values.js";
 import type { World } from "./world.js";
 
 /** The members of all commands. Each has only some. */
@@ -56,7 +57,7 @@ interface Command {
 interface Signal {
   name: string;
   key: string;
-  value: unknown;
+  value: Packed;
   /** Set for a request. */
   respond?: (reply: Reply) => void;
   /** Repeats its start, if it came with one, for the case that its instance ends without having received it. */
@@ -71,7 +72,7 @@ interface Signal {
 
 type Started = { model: Model; existed: boolean };
 
-export type Reply = { value: unknown } | { error: Failure };
+export type Reply = { value: Packed } | { error: Failure };
 
 /** What reaches a function in the order of its arrival: a signal, a timer that has fired, or the cancellation. */
 type Message = Signal | (() => void) | "cancel";
@@ -87,13 +88,13 @@ function isDefaults({ text, run }: { text: string; run?: Run }): boolean {
 
 export class Model {
   state = "running";
-  result: unknown;
+  result: Packed = "null";
   failure?: Failure;
   /** Why it was cancelled, unless a caller has asked for that. */
   cancellation?: string;
   logged = "";
   /** The arguments of its start, and the virtual times of that start and of the end of its delay. */
-  args: unknown;
+  args: Packed = "{}";
   startedAt = 0;
   dueAt = 0;
   readonly published = new Map<string, unknown>();
@@ -143,18 +144,28 @@ export class Model {
     this.world.awake.add(this);
   }
 
-  begin(args: unknown): void {
+  /** The cluster compares the JSON alone. */
+  hasArguments(args: Packed): boolean {
+    return isDeepStrictEqual(decode(split(this.args)[0]), decode(split(args)[0]));
+  }
+
+  begin(args: Packed): void {
     if (this.state !== "running") return;
     this.#execution = new Execution(this.workflow, this.id, this.code);
     this.#replayer = new Replayer(() => this.#execution!.fresh(), new AsyncResource("clusterd.model"));
     this.#outcomes = [];
     this.#operations.clear();
-    this.#record({ type: "start", args, first_ref: this.#nextRef, seed: `${this.id}/${this.#seq}` });
+    this.#record({
+      type: "start",
+      ...messageOf("args", args),
+      first_ref: this.#nextRef,
+      seed: `${this.id}/${this.#seq}`,
+    });
   }
 
-  #resolve(ref: number, value: unknown = null): void {
+  #resolve(ref: number, value: Packed = "null"): void {
     this.#attempted.delete(ref);
-    if (this.#open.delete(ref)) this.#record({ type: "result", ref, value });
+    if (this.#open.delete(ref)) this.#record({ type: "result", ref, ...messageOf("value", value) });
   }
 
   #reject(ref: number, error: Failure): void {
@@ -162,7 +173,7 @@ export class Model {
     if (this.#open.delete(ref)) this.#record({ type: "failure", ref, error });
   }
 
-  signal(name: string, key: unknown, value: unknown, more?: Partial<Signal>): void {
+  signal(name: string, key: unknown, value: Packed, more?: Partial<Signal>): void {
     this.#arrive({ name, key: encodePlain(key), value, ...more });
   }
 
@@ -214,7 +225,7 @@ export class Model {
           type: "result",
           ref,
           name: message.name,
-          value: message.value,
+          ...messageOf("value", message.value),
           request: message.respond && ref,
         });
       };
@@ -347,9 +358,10 @@ export class Model {
       return void (command.value === null ? this.labels.delete(name) : this.labels.set(name, command.value as string));
     if (op === "close") return void this.#closed.add(name);
     if (op === "reply") return this.#reply(command);
-    if (op === "return") return this.#end("completed", command.value);
+    if (op === "return") return this.#end("completed", packedIn(command, "value"));
     if (op === "cancelled" || (op === "restart" && this.#cancel === "recorded")) return this.#end("cancelled");
-    if (op === "restart") return (this.#cancelOpen(), this.#leaveUnanswered("restarted"), this.begin(command.args));
+    if (op === "restart")
+      return (this.#cancelOpen(), this.#leaveUnanswered("restarted"), this.begin(packedIn(command, "args")));
     if (op === "fail") {
       const { error: message, type, traceback, details, caused_by } = command;
       this.failure = { cause: "error", message, type, traceback, details, caused_by };
@@ -358,7 +370,7 @@ export class Model {
     this.#operations.set(ref, { type: "operation", ref, op, name: command.names ? "" : (name ?? op) });
     this.#nextRef = ref + 1;
     if (op !== "changed") this.#open.add(ref);
-    if (op === "run" && !run) this.#resolve(ref, command.output);
+    if (op === "run" && !run) this.#resolve(ref, packedIn(command, "output"));
     else if (op === "run" || op === "call") this.#startStep(command, run);
     else if (op === "sleep") this.#setTimer(command.ms ?? command.until_ms - this.world.now, () => this.#resolve(ref));
     else if (op === "signal") this.#wait(command);
@@ -366,7 +378,9 @@ export class Model {
     else if (op !== "changed") this.#reachOther(command);
   }
 
-  #reply({ request, value, error: message, type, details }: Command): void {
+  #reply(command: Command): void {
+    const { request, error: message, type, details } = command;
+    const value = packedIn(command, "value");
     const reply = message === undefined ? { value } : { error: { cause: "refused", message, type, details } };
     this.#unanswered.get(request)?.respond!(reply);
     this.#unanswered.delete(request);
@@ -406,7 +420,7 @@ export class Model {
     const handler = this.world.replaced.get(name) ?? (run ? undefined : this.world.functions.handlers.get(name));
     if (!handler) return run;
     const { exact, timeoutMs, context } = run ?? {};
-    return { exact, timeoutMs, context, work: (call) => handler(unpack(decode(args)) as never, call) };
+    return { exact, timeoutMs, context, work: (call) => handler(unpackText(args) as never, call) };
   }
 
   #attempt(name: string, ref: number, number: number, work: Work, isEarly = false): Begun {
@@ -426,7 +440,7 @@ export class Model {
     const { ref, name } = command;
     if (!this.#workOf(name, run))
       return this.#reject(ref, { cause: "not_found", message: `there is no step ${name}; add it to \`steps\`` });
-    const args = encodePlain(command.args ?? {});
+    const args = command.args ? packedIn(command, "args") : "{}";
     const { retries, backoff_ms: backoffMs, backoff_max_ms: backoffMaxMs } = command;
     const settings = run ? { retries, backoffMs, backoffMaxMs } : (this.world.functions.settings.get(name) ?? {});
     const attempt = async (number: number): Promise<void> => {
@@ -456,7 +470,7 @@ export class Model {
     const finish = (number: number, result: Result) => {
       this.#endsAt.delete(ref);
       if (this.#running.delete(ref)) this.world.awake.add(this);
-      if (typeof result === "string") return this.#resolve(ref, decode(result));
+      if (typeof result === "string") return this.#resolve(ref, result);
       const { type, message, retry, timedOut, extras = "" } = result;
       const failure = { cause: timedOut ? "timeout" : "error", type, message, traceback: recordedTraceback(result) };
       if (!retry || number > (settings.retries ?? 2))
@@ -468,12 +482,14 @@ export class Model {
     this.world.later(0, () => attempt(1));
   }
 
-  #startChild({ ref, name, args, key, queue, delay_ms, detached, labels, deadline_ms }: Command): void {
+  #startChild(command: Command): void {
+    const { ref, name, key, queue, delay_ms, detached, labels, deadline_ms } = command;
+    const args = packedIn(command, "args");
     const placement = { key: key as string | undefined, queue, delayMs: delay_ms, labels, deadlineMs: deadline_ms };
     const started = this.world.start(name, args, placement);
     if (!started) return this.#reject(ref, { cause: "not_found", message: `there is no workflow ${name}` });
     const { model, existed } = started;
-    if (existed && !isDeepStrictEqual(model.args, args))
+    if (existed && !model.hasArguments(args))
       return this.#reject(ref, {
         cause: "error",
         message: `the key already started workflow ${model.id} with other arguments`,
@@ -496,9 +512,11 @@ export class Model {
   }
 
   #reachOther(command: Command): void {
-    const { op, ref, child, workflow, name, key, value, timeout_ms } = command;
+    const { op, ref, child, workflow, name, key, timeout_ms } = command;
+    const value = packedIn(command, "value");
     const target = command.instance ?? command.instance_key;
-    const start = () => this.world.start(workflow!, command.args, { key: command.instance_key, reuseKey: true });
+    const start = () =>
+      this.world.start(workflow!, packedIn(command, "args"), { key: command.instance_key, reuseKey: true });
     const started = workflow ? start() : undefined;
     const model = workflow ? started?.model : target ? this.world.instance(target) : this.#children.get(child)?.model;
     if (!model || ((op === "send" || op === "ask") && model.state !== "running"))
@@ -516,7 +534,7 @@ export class Model {
       return model.signal(name, key, value, { respond, ...way });
     }
     if (op === "send") model.signal(name, key, value, way);
-    this.#resolve(ref, op === "identify" ? model.id : null);
+    this.#resolve(ref, op === "identify" ? String(model.id) : "null");
     if (op === "stop") model.cancel();
   }
 
@@ -546,7 +564,7 @@ export class Model {
     for (const ref of this.#open) this.#cancelOperation(ref);
   }
 
-  #end(state: string, result?: unknown): void {
+  #end(state: string, result: Packed = "null"): void {
     this.state = state;
     this.result = result;
     this.#cancelOpen();

@@ -1,10 +1,10 @@
 // Answers a client's requests in a TestCluster. They arrive as for a node, so the client needs no second code path.
-import { isDeepStrictEqual } from "node:util";
 import { scopes } from "../ambient.js";
 import { noteRequest } from "../code/turns.js";
 import { ApiError, ClusterdError } from "../errors.js";
+import { ENVELOPE, messageOf, packedIn } from "../packed.js";
 import { UNSUPPORTED_IN_TEST, type Request } from "../transport.js";
-import { decode } from "../values.js";
+import { decode, type Packed } from "../values.js";
 import type { Model, Reply } from "./model.js";
 import type { World } from "./world.js";
 
@@ -41,14 +41,18 @@ export class Routes {
 
   async #respond(method: string, parts: string[], query: Query, body: Body, waits: boolean): Promise<unknown> {
     const [, subject, name = "", action = "", message = ""] = parts;
-    if (subject === "workflows" && action === "start") return this.#row(this.#start(name, body, query).model, waits);
+    const whole = (member: "args" | "value") => packedIn(query[ENVELOPE] ? body : { [member]: body }, member);
+    if (subject === "workflows" && action === "start")
+      return this.#row(this.#start(name, whole("args"), query).model, waits);
     if (subject === "workflows" && action === "starts") {
-      const start = ({ args, key }: Body) => ({ id: this.#start(name, args, { ...query, key }).model.id });
+      const start = (item: Body) => ({
+        id: this.#start(name, packedIn(item, "args"), { ...query, key: item.key }).model.id,
+      });
       return { items: (body as unknown as Body[]).map(start) };
     }
     if (subject === "workflows") {
-      const { model, existed } = this.#start(name, body.args, { ...query, reuse_key: "true" }, false);
-      const sent = await this.#send(model, action, message, query.signal_key, body.value);
+      const { model, existed } = this.#start(name, packedIn(body, "args"), { ...query, reuse_key: "true" }, false);
+      const sent = await this.#send(model, action, message, query.signal_key, packedIn(body, "value"));
       return { id: model.id, started: !existed, ...sent };
     }
     const model =
@@ -60,10 +64,10 @@ export class Routes {
       throw new ClusterdError(UNSUPPORTED_IN_TEST);
     if (model.state !== "running") refuse(409, "conflict", `workflow ${model.id} is not running`);
     if (action === "cancel") return (this.world.later(0, () => model.cancel()), {});
-    return this.#send(model, action, message, query.key, body);
+    return this.#send(model, action, message, query.key, whole("value"));
   }
 
-  #start(name: string, args: unknown, query: Query, compares = true): { model: Model; existed: boolean } {
+  #start(name: string, args: Packed, query: Query, compares = true): { model: Model; existed: boolean } {
     const { key, queue, at } = query;
     const [debounceMs, debounceMaxMs] = [number(query.debounce), number(query.debounce_max)];
     const delayMs = at ? Number(at) - this.world.now : (debounceMs ?? number(query.delay) ?? 0);
@@ -73,7 +77,7 @@ export class Routes {
       this.world.start(name, args, { ...placement, reuseKey: query.reuse_key === "true" }) ??
       refuse(404, "not_found", `the worker of the TestCluster has no workflow or task ${name}`);
     const { model, existed } = started;
-    if (existed && (model.workflow !== name || (compares && !isDeepStrictEqual(model.args, args))))
+    if (existed && (model.workflow !== name || (compares && !model.hasArguments(args))))
       refuse(409, "idempotency_conflict", `workflow ${model.id} has the key ${key}, and other arguments`);
     if (!existed && delayMs <= 0 && this.world.options.eager && this.world.functions.tasks.has(name))
       this.world.eager.push(model);
@@ -88,25 +92,27 @@ export class Routes {
     if (!done()) throw new ClusterdError(`${model.workflow} waits for a signal that nothing will send`);
   }
 
-  async #send(model: Model, action: string, name: string, key: string | undefined, value: unknown): Promise<object> {
+  async #send(model: Model, action: string, name: string, key: string | undefined, value: Packed): Promise<object> {
     let reply: Reply | undefined;
     const respond = action === "requests" ? (given: Reply) => (reply = given) : undefined;
     this.world.later(0, () => model.signal(name, json(key), value, { respond }));
     if (respond) await this.#await(model, () => reply !== undefined);
-    return reply ? { instance: model.id, state: "error" in reply ? reply.error.cause : "replied", ...reply } : {};
+    if (!reply) return {};
+    if ("error" in reply) return { instance: model.id, state: reply.error.cause, ...reply };
+    return { instance: model.id, state: "replied", ...messageOf("value", reply.value) };
   }
 
   async #row(model: Model, waits: boolean): Promise<object> {
     if (waits) await this.#await(model, () => model.state !== "running");
-    const { id, state, args, result = null, failure = null } = model;
+    const { id, state, args, result, failure = null } = model;
     const error = failure ? `${failure.type}: ${failure.message}` : (model.cancellation ?? null);
     return {
       id,
       process: model.workflow,
       state,
-      args,
+      ...messageOf("args", args),
       labels: Object.fromEntries(model.labels),
-      result,
+      ...messageOf("result", result),
       error,
       failure,
     };

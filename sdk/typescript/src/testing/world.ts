@@ -8,6 +8,7 @@ import { checkLabels, type StartOptions } from "../options.js";
 import { loadInspector } from "../runtime.js";
 import { catchStrayErrors } from "../strays.js";
 import type { Surroundings } from "../surroundings.js";
+import type { Packed } from "../values.js";
 import type { Functions } from "../worker.js";
 import type { TestClusterOptions } from "./cluster.js";
 import { Model } from "./model.js";
@@ -83,7 +84,7 @@ export class World {
   }
 
   /** Returns undefined if there is no such workflow. `existed` means that the key was in use. */
-  start(workflow: string, args: unknown, placement: Placement): { model: Model; existed: boolean } | undefined {
+  start(workflow: string, args: Packed, placement: Placement): { model: Model; existed: boolean } | undefined {
     const { key, queue, delayMs, labels, deadlineMs, reuseKey, debounceMs, debounceMaxMs } = placement;
     const existing = key ? this.#keys.get(key) : undefined;
     if (existing && debounceMs && !existing.hasBegun) {

@@ -1,4 +1,4 @@
-"""Ordinary models and dataclasses take a shorter path than others. Generated ones must fare as in release 0.9.
+"""Generated models and dataclasses arrive equal or are refused, and those that release 0.10 has stored read as then.
 
 SEEDS=FIRST-LAST chooses them. It uses the pydantic that is installed, and `tools/check values` runs it with the newest.
 """
@@ -20,9 +20,12 @@ from typing import Any, Dict, List, Optional, Set, Tuple, Union
 import clusterd
 import pydantic
 import pytest
-from clusterd import plans
+from clusterd.json_text import parse_json
+from clusterd.legacy import tags
+from clusterd.sending import unpack_exact
 from clusterd.testing import Node
-from released_sdk import fate, import_release, record
+from released_sdk import fate, record, released  # noqa: F401
+from support import received
 
 V2 = hasattr(pydantic.BaseModel, "model_construct")
 NOON = datetime.datetime(2030, 1, 1, 12)
@@ -61,7 +64,7 @@ TYPES = [
     (datetime.date, [NOON.date()], [NOON]),
     (datetime.time, [NOON.time()], [NOON.time().replace(tzinfo=zoneinfo.ZoneInfo("Europe/Vienna"))]),
     (datetime.timedelta, [datetime.timedelta(seconds=90)], [datetime.timedelta(days=10 ** 6, microseconds=1)]),
-    (Color, list(Color), ["red"]),
+    (Color, list(Color), ["blue"]),
     (Size, [Size.SMALL], ["s"]),
     (pydantic.conint(gt=0), [1], [-1]),
     (Union[int, str], [1, "a"], ["1"]),
@@ -196,37 +199,38 @@ def describe(value):
     return type(value), ascii(value) if parts is None else list(map(describe, parts))
 
 
-@pytest.fixture(scope="module")
-def released(tmp_path_factory):
-    return import_release("a088b1380d170e7056304de1d5c08f271c84efcf", tmp_path_factory.mktemp("sdk"))
+def plain(value):
+    """What must be equal: the classes of records and their fields, and the items of containers."""
+    if isinstance(value, pydantic.BaseModel) or dataclasses.is_dataclass(value):
+        return type(value), plain(clusterd.records.field_values(value))
+    if isinstance(value, dict):
+        return {key: plain(part) for key, part in value.items()}
+    if isinstance(value, decimal.Decimal) and not value.is_finite():
+        return str(value)
+    return list(map(plain, value)) if isinstance(value, (list, tuple)) else value
 
 
-def test_values_are_written_refused_and_warned_about_as_before(released, monkeypatch):
-    monkeypatch.setattr(clusterd.limits, "check", lambda *_: None)  # That release ignored limits in annotations.
+def test_a_value_arrives_equal_or_is_refused():
+    arrived = collections.Counter()
     for seed, value, hint in generated():
-        for action in (
-            lambda sdk: record(sdk, value)[0],
-            lambda sdk: record(sdk, value, hint)[0],
-            *(
-                lambda sdk, each=each: sdk.json_text.encode_value(sdk.roundtrip.to_checked_json(value, each, "it"))
-                for each in (hint, Any, object)
-            ),
-            lambda sdk: sdk.json_text.encode_value(sdk.roundtrip.to_checked_message(value, "the signal")),
-        ):
-            assert fate(clusterd, action) == fate(released, action), seed
+        exact = fate(lambda: unpack_exact(parse_json(record(clusterd, value)[0]), {}))
+        typed = fate(lambda: received(value, hint, hint))
+        for way, got in ("exact", exact), ("typed", typed):
+            arrived[way, type(got) is not type] += 1
+            assert type(got) is type or plain(got) == plain(value), (seed, way)
+    assert min(arrived["exact", True], arrived["typed", True]) > arrived.total() // 4
 
 
-def test_the_copy_of_a_result_is_what_a_replay_gets(released):
-    kept = collections.Counter()
+def test_what_the_release_has_stored_is_read_as_before(released):  # noqa: F811
     for seed, value, hint in generated():
-        text, call = fate(clusterd, lambda sdk: record(sdk, value))[0]
-        copies = call._kept if isinstance(text, bytes) else []
-        kept[bool(copies)] += 1
-        for copy in copies:
-            replayed = released.values.from_tagged(released.json_text.parse_json(text), {})
-            copy = copy.read() if type(copy) is clusterd.json_text.PlainText else copy
-            assert describe(copy) == describe(replayed), seed
-    assert min(kept[True], kept[False]) > kept.total() // 5
+        text = fate(lambda: record(released, value)[0])
+        if isinstance(text, bytes):
+            before = describe(released.values.from_tagged(released.json_text.parse_json(text), {}))
+            assert describe(unpack_exact(parse_json(text), {})) == before, seed
+        text = fate(lambda: record(released, value, hint)[0])
+        if isinstance(text, bytes):
+            before = fate(lambda: describe(released.values.from_json(released.json_text.parse_json(text), hint)))
+            assert fate(lambda: describe(tags.from_json(parse_json(text), hint))) == before, seed
 
 
 class Price(pydantic.BaseModel):
@@ -239,17 +243,11 @@ class Weight:
     grams: int
 
 
-def test_a_field_that_cannot_be_read_still_warns():
-    price = Price(cents=5)
-    del vars(price)["note"]
-    assert "cannot be read" in fate(clusterd, lambda sdk: record(sdk, price))[1][0][0]
-
-
-def test_a_later_converter_replaces_the_plan(monkeypatch):
+def test_a_later_converter_applies(monkeypatch):
     monkeypatch.setattr(clusterd.converters, "_registered", {})
-    assert plans.outline([Weight(5)])
+    assert received([Weight(5)]) == [{"grams": 5}] and received({"grams": 5}, Weight) == Weight(5)
     clusterd.register_converter(Weight, lambda weight: weight.grams, Weight)
-    assert record(clusterd, [Weight(5)])[0] == b'[{"$python":"converted","value":["test_plans:Weight",5]}]'
+    assert received([Weight(5)]) == [5] and received(5, Weight) == Weight(5)
 
 
 @pytest.mark.parametrize("cache", [0, 100])

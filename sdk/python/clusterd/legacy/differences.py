@@ -3,23 +3,22 @@
 A journal keeps the input, the defaults of the first delivery, and the value that validators have accepted. New types
 may ignore a part of the input, or may not fit what was kept. Defaults and validators may read the clock, so a value
 that differs from the first one is reported only if the journal shows that the code has changed.
-
-The module also finds the values that fit several classes of a union equally.
 """
 
 from __future__ import annotations
 
 import contextlib
-import enum
 import functools
 import itertools
 import typing
 from typing import Any, Callable, Iterator, Mapping, NamedTuple, Sequence
 
-from . import defaults, marks, records, values, verdicts
-from .comparison import Match, records_with_data, renamed_field, unknown_members
-from .records import Path
-from .roundtrip import alternatives, is_same
+from .. import records, values
+from ..comparison import Match, ignored_member, records_with_data, unknown_members
+from ..equality import is_same
+from ..records import Path
+from ..values import alternatives
+from . import defaults, partial, tags, verdicts
 
 NOTHING: Any = object()  # It stands for a value that was refused, or that has no JSON form.
 JSON_KINDS = {type(None): "null", bool: "boolean", int: "number", float: "number", str: "string", list: "array"}
@@ -41,42 +40,15 @@ def _declared(kind: Any) -> dict[str, Any]:
 
 def _json(value: Any) -> Any:
     with contextlib.suppress(Exception):  # A converter may raise anything.
-        return values.to_json(value)
+        return tags.to_json(value)
     return NOTHING
 
 
-@functools.lru_cache(maxsize=1024)
-def _ignored_names(kind: Any) -> dict[str, set[str]]:
-    """For each field of a model with an alias, returns its other names, under which the model does not read it."""
-    names = records.names_in_json(kind) if records.is_model(kind) else {}
-    found = {name: {key for key in keys if not records.reads_member(kind, name, key)} for name, keys in names.items()}
-    return {name: keys for name, keys in found.items() if keys}
-
-
-def ignored_member(matches: list[Match], recorded: Callable[[Path, str], bool] = lambda path, name: False) -> str:
-    """Describes a field that has its default although its JSON has a member for it, as after the field got an alias.
-
-    `recorded` tells whether a field had its default in the first delivery too. Returns "" if there is no such field.
-    """
-    for _, path, record, given, fields, _, is_decoded in matches:
-        for name, ignored in _ignored_names(kind := record.__class__).items() if is_decoded else ():
-            sent = [key for key in fields[name] if key in given]
-            if sent and ignored.issuperset(sent) and name not in records.given_fields(record):
-                if not recorded(path, name) and _json(vars(record).get(name)) != given[sent[0]]:
-                    return f"{kind.__name__} would ignore the recorded member {sent[0]}, and use a default for {name}"
-    return ""
-
-
-def lost_argument(data: Any, arguments: Any) -> str:
-    """Describes a member that the arguments of a step or a task have lost in favor of a default, or returns ""."""
-    matches = records_with_data(data, arguments)
-    return renamed_field(matches, ()) or ignored_member(matches)
-
-
-def _old_defaults(value: Any, filled: list[Any], fill: Callable[[], list[Any]] | None) -> Callable[[Path, str], bool]:
+def _old_defaults(value: Any, filled: list[Any], fill: Callable[[], set[Any]] | None) -> Callable[[Path, str], bool]:
     """Returns a function that tells whether a field of `value` may have had its default in the first delivery too.
 
-    `filled` lists the defaults of the first delivery. `fill` lists those that a first delivery would record now, and
+    `filled` lists the defaults of the first delivery.
+    `fill` lists those that it would have recorded for the present type, and
     is None for a value whose defaults are never recorded.
     """
     old = {(tuple(path), name) for path, name, _ in filled}
@@ -89,7 +61,7 @@ def _old_defaults(value: Any, filled: list[Any], fill: Callable[[], list[Any]] |
         if fill is None:
             return name in records.excluded_fields(type(records.find(value, path)))
         if recordable is None:  # A default that is too large for the journal may have been used without a record.
-            recordable = {(tuple(path), name) for path, name, _ in fill()}
+            recordable = fill()
         return (path, name) not in recordable
 
     return is_old
@@ -175,7 +147,7 @@ def lost_field(
     fails = bool(lost or new_defaults)
     for record, name, data in gone:
         with contextlib.suppress(Exception):  # The class of the default may be gone too.
-            default = values.from_tagged(data, scope)
+            default = tags.from_tagged(data, scope)
             if any(is_same(default, part) for _, _, part in taken):
                 continue
         lost.append((record, name))
@@ -198,7 +170,7 @@ def changed_values(matches: list[Match], first: Callable[[Any, str, Any], Any]) 
         kind = record.__class__
         for name, part in records.parts_of(record).items() if records.is_record(record) else ():
             sent = [given[key] for key in fields.get(name, ()) if key in given]
-            validates = records.validates_field(kind, name) if records.is_model(kind) else records.validates(kind)
+            validates = partial.validates_field(kind, name) if records.is_model(kind) else records.validates(kind)
             if not sent or not validates:
                 continue
             try:
@@ -218,7 +190,7 @@ def _without_validators(kind: Any, name: str, data: Any) -> Any:
     hint = _declared(kind)[name]
     if _has_type(data, hint):
         return data
-    return records.as_declared(kind, name, data) if records.is_model(kind) else values.from_json(data, hint)
+    return records.as_declared(kind, name, data) if records.is_model(kind) else tags.from_json(data, hint)
 
 
 def lost_in_union(matches: list[Match], hints: Sequence[Any]) -> str:
@@ -226,7 +198,7 @@ def lost_in_union(matches: list[Match], hints: Sequence[Any]) -> str:
     unions = None
     for record, member in _lost(matches):
         if unions is None:
-            unions = [choices for each in verdicts.all_hints(hints) if len(choices := alternatives(each)) > 1]
+            unions = [choices for each in values.all_hints(hints) if len(choices := alternatives(each)) > 1]
         for rival in (each for choices in unions if type(record) in choices for each in choices):
             fields = _declared(rival) if isinstance(rival, type) else {}
             if member in fields and typing.Literal not in map(typing.get_origin, fields.values()):
@@ -300,7 +272,7 @@ def kept_differences(matches: list[Match], decode: Callable[[], Any]) -> Iterato
             kinds = {JSON_KINDS.get(type(_json(each)), "object") for each in pair or ()}
             if pair and ("null" not in kinds or not _accepts(kind, name, part)):
                 yield Difference(text, len(kinds) > 1)
-            elif fresh is NOTHING and records.is_plain(part) and not records.may_convert(kind, name):
+            elif fresh is NOTHING and records.is_plain(part) and not partial.may_convert(kind, name):
                 sent = [given[key] for key in fields[name] if key in given]
                 if part in sent and not _accepts(kind, name, part):
                     yield Difference(text, True)
@@ -328,7 +300,7 @@ def _accepts(kind: Any, name: str, part: Any) -> bool:
     if part is None and getattr(records.field_of(kind, name), "allow_none", False):
         return True
     with contextlib.suppress(Exception):
-        records.as_declared(kind, name, values.to_json(part))
+        records.as_declared(kind, name, tags.to_json(part))
         return True
     return False
 
@@ -343,10 +315,10 @@ def find(
     """
     filled, is_tagged = record.get("filled", []), hints is None
 
-    def fill() -> list[Any]:
+    def fill() -> set[Any]:
         with contextlib.suppress(Exception):  # A validator may refuse the value by now.
-            return defaults.filled_in(value, data, decode, scope, lambda _: None)
-        return []
+            return defaults.recordable(value, data, decode)
+        return set()
 
     is_old = _old_defaults(value, filled, None if is_tagged else fill)
     yield from lost_member(matches, is_old)
@@ -363,53 +335,6 @@ def find(
         yield from retyped_fields(matches)
     if record:
         yield from kept_differences(matches, lambda: defaults.decode_again(data, decode, filled))
-    yield from changed_values(kept, lambda kind, name, part: values.from_tagged(part, scope))
+    yield from changed_values(kept, lambda kind, name, part: tags.from_tagged(part, scope))
     if hints and "accepted" not in record and verdicts.has_validators(hints):  # The first types had no validators.
         yield from changed_values(matches, _without_validators)
-
-
-def _fit(data: Any, value: Any) -> tuple[bool, int]:
-    """Two values fit their data equally if both or neither reproduce it, and they drop equally many members."""
-    return _json(value) == data, sum(len(lost) for _, _, lost, _ in unknown_members(records_with_data(data, value)))
-
-
-def _is_class(kind: Any) -> bool:
-    """Whether the class of a value has a meaning that its JSON does not show."""
-    if records.is_model(kind) or (isinstance(kind, type) and issubclass(kind, enum.Enum)):
-        return True
-    return hasattr(kind, "__dataclass_fields__") or hasattr(kind, "_fields")
-
-
-def ambiguity(data: Any, value: Any, hint: Any, where: str) -> str:
-    """Describes a part of `value` whose data fits another class of its union equally. Returns "" if there is none."""
-    if records.is_plain(value) or records.has_discriminator(hint):
-        return ""
-    kind, choices = value.__class__, alternatives(getattr(hint, "__value__", hint))  # A `type` statement has a value.
-    rivals = []
-    for choice in choices if len(choices) > 1 and _is_class(kind) else ():
-        with contextlib.suppress(Exception):  # A validator may raise anything.
-            if (origin := typing.get_origin(choice) or choice) is not kind and _is_class(origin):
-                if _fit(data, values.from_json(data, choice)) == _fit(data, value):
-                    rivals.append(origin.__name__)
-    if rivals:
-        return (f"{where} fits {kind.__name__} and {' and '.join(rivals)} equally; "
-                "give each class a Literal field that tells them apart, or use a signal name for each")
-    if type(data) not in (list, dict):
-        return ""
-    hints = _declared(kind)
-    for key, (part, name) in marks.parts_with_data(value, data)[1].items():
-        if name and records.has_discriminator(records.field_of(kind, name)):
-            continue
-        inner = [hints.get(name, Any)] if name else [_item_hint(each, value, key) for each in choices]
-        for each in inner:
-            if found := ambiguity(data[key], part, each, f"{where}.{name}" if name else f"{where}[{key!r}]"):
-                return found
-    return ""
-
-
-def _item_hint(hint: Any, container: Any, key: Any) -> Any:
-    declared = {} if typing.get_args(hint) else _declared(hint)
-    if fields := list(declared.values()):  # It is a TypedDict, a NamedTuple or a root model.
-        return declared.get(key, Any) if type(key) is not int else fields[min(key, len(fields) - 1)]
-    parts = [part for part in typing.get_args(hint) if part is not Ellipsis] or [Any]
-    return parts[min(key, len(parts) - 1) if type(container) is tuple else -1]

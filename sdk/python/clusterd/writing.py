@@ -1,0 +1,520 @@
+"""Turns a value into plain JSON, and into the types that say what the JSON does not.
+
+A type is None for plain JSON, the name of an encoding such as "date", or the index of a node. Equal nodes are written
+once, so the types of a long list are short. A `Writer` gives the JSON that every program sees, in which a model writes
+itself. An `ExactWriter` serves values that only their own program reads, and restores records without their validators.
+"""
+
+from __future__ import annotations
+
+import collections.abc
+import contextlib
+import datetime
+import enum
+import json
+import math
+import typing
+import zoneinfo
+from typing import Any, Callable, Iterable, Mapping, Sequence, Tuple, Union
+
+from . import records, rows, scalars, values
+from .converters import Converter, converter_for
+from .records import ATOMS
+from .shapes import Shape, shape_of
+from .values import AGAIN, ENCODINGS, ENCODINGS_OF, MILLISECOND, OWN, TEXTS, UNSTORABLE, Refusal
+
+Type = Union[None, str, int]
+Written = Tuple[Any, Type]
+
+NAMED_MEMBERS = 32  # The cluster may add defaults to an object, so a small one names each member that has a type.
+ROW_ADVICE = "send its key, or a model of the fields that you need"
+_TEXT_NAMES = {kind: kind.__name__.lower() for kind in TEXTS}
+_UNAMBIGUOUS = {kind: name for kind, name in _TEXT_NAMES.items() if kind is not bytes}
+
+
+class Loss(Refusal):
+    """The value has a JSON form, which lacks some of its data."""
+
+
+class _NoNumber(Refusal):
+    def about(self, where: str) -> Exception:
+        return ValueError(where + self.path + self.text)
+
+
+def secret_loss() -> Loss:
+    advice = "pass its name and read it inside the step, or send get_secret_value() to store it in the cluster"
+    return Loss(f" is a secret, which would arrive masked; {advice}")
+
+
+class Writer:
+    """With `checks`, it raises Loss. The models of the classes in `opaque` get no types for their parts."""
+
+    def __init__(self, checks: bool = True, opaque: Iterable[type] = ()) -> None:
+        self.nodes: list[dict[str, Any]] = []
+        self.classes: dict[str, type] = {}
+        self.records: list[tuple[Any, Any, Type]] = []  # The outermost ones, with their JSON and their type.
+        self._checks, self._opaque = checks, opaque
+        self._indexes: dict[Any, int] = {}
+        self._depth = 0
+
+    def types(self, root: Type) -> Any:
+        """The root is the last node, because it is made after all others and differs from them."""
+        return self.nodes if type(root) is int else root
+
+    def _node(self, key: Any, make: Callable[[], dict[str, Any]]) -> int:
+        index = self._indexes.get(key)
+        if index is None:
+            self.nodes.append(make())
+            index = self._indexes[key] = len(self.nodes) - 1
+        return index
+
+    def _add(self, node: dict[str, Any]) -> int:
+        return self._node(repr(node), lambda: node)
+
+    def _name(self, kind: type) -> str:
+        self.classes[name := values.class_name(records.generic_parts(kind)[0])] = kind
+        return name
+
+    def _lose(self, loss: Loss) -> None:
+        if self._checks:
+            raise loss
+
+    def write(self, value: Any) -> Written:
+        kind = type(value)
+        if kind is str or kind is int or value is None or kind is bool:
+            return value, None
+        if kind is float:
+            if not math.isfinite(value):
+                raise _NoNumber(f": {value} is not a JSON number")
+            return value, None
+        if kind is list:
+            return self._items(value, "list")
+        if kind is dict:
+            return self._mapping(value, {"is": "dict"})
+        if converter := converter_for(kind):
+            return self._converted(value, converter)
+        if kind in _TEXT_NAMES:
+            return self._text(value, kind)
+        if isinstance(value, enum.Enum):
+            return self.write(value.value)[0], self._enum(value)
+        if records.is_record(value) or (isinstance(value, tuple) and hasattr(kind, "_fields")):
+            return self._outer_record(value, shape_of(kind))
+        return self._other(value)
+
+    def _other(self, value: Any) -> Written:
+        """An instance of a subclass of a built-in type travels as that type, unless it has attributes of its own."""
+        if (builtin := scalars.to_builtin(value)) is not value:
+            return self.write(builtin)
+        if scalars.has_nanoseconds(value):
+            advice = f'use its round("us"), or register a converter for {type(value).__name__}'
+            self._lose(Loss(f" would lose its nanoseconds; {advice}"))
+        if base := next((each for each in TEXTS if isinstance(value, each)), None):
+            return self._text(value, base)
+        if isinstance(value, datetime.timedelta):
+            whole, rest = divmod(value, MILLISECOND)
+            if rest and value / MILLISECOND * MILLISECOND != value:
+                self._lose(Loss(" is so long that it would lose its microseconds"))
+            return value / MILLISECOND if rest else whole, "duration"
+        if not (base := next((each for each in (dict, list, tuple, set, str) if isinstance(value, each)), None)):
+            return self._unusual(value)
+        public = [name for name in getattr(value, "__dict__", ()) if not name.startswith("_")]
+        if lost := [name for name in public if not (base is dict and name in value)]:
+            self._lose(Loss(f" would arrive as {base.__name__} instead of {type(value).__name__}, without "
+                            f"{', '.join(lost)}; use a dataclass, or give it a converter of its own"))
+        if base is dict:
+            return self._mapping(value, self._kind_of_mapping(value))
+        return self.write(str.__str__(value)) if base is str else self._items(value, base.__name__)
+
+    def _unusual(self, value: Any) -> Written:
+        if isinstance(value, collections.abc.Mapping):
+            return self._mapping(value, {"is": "dict"})
+        if isinstance(value, frozenset):
+            return self._items(value, "frozenset")
+        if isinstance(value, (int, float)):
+            return self.write(int(value) if isinstance(value, int) else float(value))
+        if records.is_secret(value):
+            raise Refusal(secret_loss().text)
+        raise Refusal(f": a value of type {type(value).__qualname__} has no JSON form; use a dataclass, plain data or "
+                      "register_converter")
+
+    def _text(self, value: Any, base: Any) -> Written:
+        if base is datetime.datetime or base is datetime.time:
+            return base.isoformat(value), self._time(value, base)
+        data, inner = self.write(TEXTS[base][0](value))
+        return data, _TEXT_NAMES[base] if inner is None else self._add({"is": _TEXT_NAMES[base], "of": inner})
+
+    def _time(self, value: Any, base: Any) -> Type:
+        """An offset alone would be wrong after adding days across a change of daylight saving."""
+        if isinstance(zone := value.tzinfo, zoneinfo.ZoneInfo) and zone.key:
+            return self._add({"is": _TEXT_NAMES[base], "zone": zone.key, "fold": value.fold})
+        if zone is not None and value.utcoffset() is None:
+            self._lose(Loss(f" would arrive without its time zone {zone}"))
+        return str(_TEXT_NAMES[base])
+
+    def _enum(self, member: Any) -> int:
+        def make() -> dict[str, Any]:
+            node: dict[str, Any] = {"is": "enum", "class": self._name(kind := type(member))}
+            if member.name in kind.__members__:
+                node["names"] = [member.name]
+            elif isinstance(member, enum.Flag):
+                parts = [each for each in kind if each.value and each in member]
+                if member == kind(0) or (parts and member.value == _union(each.value for each in parts)):
+                    node["names"] = [each.name for each in parts]
+            return {**node, "is_builtin": True} if isinstance(member, (str, int)) else node
+
+        return self._node((type(member), id(member)), make)
+
+    def _converted(self, value: Any, converter: Converter) -> Written:
+        encoded = converter.encode(value)
+        if type(encoded) is type(value):
+            raise Refusal(f": the converter for {type(value).__qualname__} must give plain data")
+        data, inner = self._converter_data(encoded)
+        self._remember(value, data, found := self._add({"is": "converted", "class": converter.name, **inner}))
+        return data, found
+
+    def _converter_data(self, encoded: Any) -> tuple[Any, dict[str, Any]]:
+        return Writer(self._checks).write(encoded)[0], {}  # Its function `decode` gets plain JSON.
+
+    def _remember(self, value: Any, data: Any, found: Type) -> None:
+        if not self._depth:
+            self.records.append((value, data, found))
+
+    # Containers
+
+    def _sequence_type(self, name: str, types: Sequence[Type]) -> Type:
+        if not types or types.count(types[0]) == len(types):
+            each = types[0] if types else None
+            return None if each is None and name == "list" else self._node((name, each), lambda: {
+                "is": name, "each": each,
+            })
+        return self._node((name, tuple(types)), lambda: {"is": name, "items": types})
+
+    def _items(self, items: Iterable[Any], name: str) -> Written:
+        written: list[Written] = []
+        try:
+            for item in items:
+                written.append(self.write(item))
+        except Refusal as refusal:
+            raise refusal.within(f"[{len(written)}]")
+        if "set" in name:
+            written.sort(key=lambda each: repr(each[0]))
+        return [each[0] for each in written], self._sequence_type(name, [each[1] for each in written])
+
+    def _kind_of_mapping(self, value: Any) -> dict[str, Any]:
+        return {"is": "dict"}
+
+    def _key(self, key: Any, as_json: bool = False) -> tuple[str, Type]:
+        if lacking := getattr(key, "_lacking", None):  # See legacy/marks.py.
+            self._lose(Loss(f" belongs to a stored row that lacks {', '.join(lacking)}; {ROW_ADVICE}"))
+        data, found = self.write(key)
+        if type(data) is str and not as_json:
+            return data, found
+        return json.dumps(data), self._add({"is": "key", "of": found})
+
+    def _mapping_type(self, node: dict[str, Any], keys: list[Type], members: Mapping[str, Type]) -> Type:
+        types = list(members.values())
+        if keys.count(None) < len(keys):
+            node["keys"] = keys[:1] if keys.count(keys[0]) == len(keys) else keys
+        if types.count(None) < len(types):
+            if len(types) > NAMED_MEMBERS and types.count(types[0]) == len(types):
+                node["each"] = types[0]
+            else:
+                node["members"] = {name: each for name, each in members.items() if each is not None}
+        return None if node == {"is": "dict"} else self._add(node)
+
+    def _member(self, value: Any) -> Written:
+        return self.write(value)
+
+    def _mapping(self, value: Mapping[Any, Any], node: dict[str, Any], as_json: bool = False) -> Written:
+        data, keys, members = {}, [], {}
+        for key, item in value.items():
+            try:
+                name, found = self._key(key, as_json)
+                data[name], members[name] = self._member(item)
+            except Refusal as refusal:
+                raise refusal.within(f"[{key!r:.80}]")
+            keys.append(found)
+        if len(data) < len(value):
+            return self._colliding(value, node, as_json)
+        return data, self._mapping_type(node, keys, members)
+
+    def _colliding(self, value: Mapping[Any, Any], node: dict[str, Any], as_json: bool) -> Written:
+        raise _NoNumber(": two keys of a dictionary have the same JSON form")
+
+    def arguments(self, given: Mapping[str, Any]) -> Written:
+        """A refusal's path begins with the name of the argument."""
+        data, members = {}, {}
+        for name, value in given.items():
+            try:
+                data[name], found = self._member(value)
+            except Refusal as refusal:
+                raise refusal.within(name)
+            if found is not None:
+                members[name] = found
+        return data, self._add({"is": "dict", "members": members}) if members else None
+
+    # Records
+
+    def _fields(self, record: Any, shape: Shape) -> dict[str, Any]:
+        """An ORM may load a field only now."""
+        if shape.is_tuple:
+            return dict(zip(shape.fields, record))
+        found, errors = records.read_fields(record)
+        if names := [name for name in errors if name not in shape.excluded]:
+            text = f"{', '.join(names)} ({type(errors[names[0]]).__name__})"
+            self._lose(Loss(
+                f" is a row of {shape.kind.__name__} without the columns {text}; load them, or {ROW_ADVICE}"
+                if rows.is_row(record) else f" has fields that cannot be read: {text}; set them, or send plain data"
+            ))
+        if shape.has_relationships and (names := rows.loaded_relationships(record, found)):
+            self._lose(Loss(f" is a row of {shape.kind.__name__} with loaded relationships, which would be lost: "
+                            f"{', '.join(names)}; {ROW_ADVICE}"))
+        return found
+
+    def _outer_record(self, record: Any, shape: Shape) -> Written:
+        self._depth += 1
+        data, found = self._model(record, shape) if shape.is_model else self._record(record, shape)
+        self._depth -= 1
+        self._remember(record, data, found)
+        return data, found
+
+    def _record(self, record: Any, shape: Shape) -> Written:
+        data, members = {}, {}
+        for name, part in self._fields(record, shape).items():
+            try:
+                data[name], members[name] = self.write(part)
+            except Refusal as refusal:
+                raise refusal.within(f".{name}")
+        return list(data.values()) if shape.is_tuple else data, self._record_type(record, shape, members)
+
+    def _record_type(self, record: Any, shape: Shape, members: dict[str, Type]) -> int:
+        given = records.given_fields(record) if shape.is_model else shape.fields
+        unset = tuple([name for name in shape.fields if name not in given])
+
+        def make() -> dict[str, Any]:
+            node: dict[str, Any] = {"is": "record", "class": self._name(shape.kind), "members": members}
+            names = {key: shape.field_of.get(key) for key in members if shape.field_of.get(key) != key}
+            return {**node, **({"names": names} if names else {}), **({"unset": list(unset)} if unset else {})}
+
+        return self._node((shape, tuple(members.items()), unset), make)
+
+    def _model(self, model: Any, shape: Shape) -> Written:
+        self._load(model)
+        model = scalars.without_missing(model)
+        try:
+            text = records.model_text(model)
+        except (TypeError, ValueError):
+            try:
+                text = records.model_text(model := scalars.with_builtins(model))
+            except (TypeError, ValueError) as error:
+                raise Refusal(f": {error}") from None
+        data = json.loads(text)
+        return data, self._describe(model, data)
+
+    def _load(self, value: Any) -> None:
+        """Pydantic must find the columns of a row loaded, and must not load one that a query has left out."""
+        parts = self._fields(value, shape := shape_of(type(value))) if records.is_record(value) else None
+        for key, part in (records.parts_of(value) if parts is None else parts).items():
+            if (kind := type(part)) in _UNAMBIGUOUS or (kind in ATOMS and kind is not float):
+                continue
+            try:
+                if parts is not None and key in shape.excluded:
+                    continue
+                if kind is float and not math.isfinite(part):
+                    self._lose(Loss(f" is {part}, which is not a JSON number"))
+                elif records.is_secret(part) and (parts is None or key not in shape.serialized):
+                    self._lose(secret_loss())
+                elif kind is not float and not converter_for(kind):
+                    self._load(list(part) if isinstance(part, (set, frozenset)) else part)
+            except Refusal as refusal:
+                raise refusal.within(f"[{key}]" if parts is None else f".{key}")
+
+    def _describe(self, part: Any, data: Any) -> Type:
+        """Returns the type of a part of a model, given the JSON that pydantic has written for it."""
+        kind = type(part)
+        if kind in ATOMS:
+            return None if part == data else OWN
+        if kind in _UNAMBIGUOUS and type(data) is str:
+            return self._time(part, kind) if hasattr(part, "tzinfo") else _UNAMBIGUOUS[kind]
+        if kind in (list, tuple, set, frozenset) and type(data) is list and len(data) == len(part):
+            return self._sequence_type(kind.__name__, list(map(self._describe, part, data)))
+        if converter_for(kind):
+            return OWN
+        if isinstance(part, enum.Enum):
+            return self._enum(part)
+        if records.is_record(part) or values.is_named_tuple(kind):
+            return self._describe_record(part, data, shape_of(kind))
+        if isinstance(part, dict) and type(data) is dict and len(data) == len(part):
+            with contextlib.suppress(Refusal):
+                keys = [self._key(key) for key in part]
+                if [each[0] for each in keys] == list(data):
+                    members = dict(zip(data, map(self._describe, part.values(), data.values())))
+                    return self._mapping_type({"is": "dict"}, [each[1] for each in keys], members)
+        for name in next((names for base, names in ENCODINGS_OF.items() if isinstance(part, base)), ()):
+            with contextlib.suppress(ValueError, TypeError, ArithmeticError):
+                if name != "text" and ENCODINGS[name][1](data) == part:
+                    return name
+        return OWN
+
+    def _describe_record(self, record: Any, data: Any, shape: Shape) -> Type:
+        fields = dict(zip(shape.fields, record)) if shape.is_tuple else records.field_values(record)
+        data = dict(zip(shape.fields, data)) if shape.is_tuple and type(data) is list else data
+        if shape.kind in self._opaque or not (shape.is_root or type(data) is dict):
+            unset = [
+                [list(path), names] for path, each in records.models_in(record, (), [])
+                if (names := sorted(records.model_fields(type(each)).keys() - records.given_fields(each)))
+            ]
+            return self._add({"is": "model", "class": self._name(shape.kind), "unset": unset})
+        if shape.is_root:
+            inner = OWN if shape.serialized else self._describe(fields[shape.fields[0]], data)
+            return self._add({"is": "root", "class": self._name(shape.kind), "of": inner})
+        pairs = ((key, shape.field_of.get(key, key)) for key in data)  # A computed member gets no type.
+        return self._record_type(record, shape, {
+            key: OWN if name in shape.serialized else self._describe(fields[name], data[key])
+            for key, name in pairs if name in fields
+        })
+
+
+def _union(flags: Iterable[int]) -> int:
+    whole = 0
+    for each in flags:
+        whole |= each
+    return whole
+
+
+class ExactWriter(Writer):
+    """`scope` is where a reader will look for classes. Without one, the reader has annotations and the original JSON,
+    so a part without an exact form gets the type AGAIN. `check` tells whether a converter restores its value."""
+
+    def __init__(self, scope: Mapping[str, Any] | None, check: Callable[[Writer, Any, Any, Type], None]) -> None:
+        super().__init__()
+        self._scope, self._check = scope, check
+        self.is_whole = True
+
+    def write(self, value: Any) -> Written:
+        kind = type(value)
+        if kind is str:
+            if "\0" in value or (not value.isascii() and UNSTORABLE.search(value)):
+                parts = enumerate(UNSTORABLE.split(value))
+                return [ord(part) if index % 2 else part for index, part in parts if part], "text"
+            return value, None
+        return (value, None) if kind is int or value is None else Writer.write(self, value)
+
+    def _member(self, value: Any) -> Written:
+        try:
+            return self.write(value)
+        except Refusal:
+            if self._scope is not None:
+                raise
+        self.is_whole = False
+        return None, AGAIN
+
+    def _name(self, kind: type) -> str:
+        name, origin = super()._name(kind), records.generic_parts(kind)[0]
+        if self._scope is not None and "<locals>" in name:
+            advice = "define it at the top level of a module"
+            raise Refusal(f": a replay cannot find the class {kind.__qualname__}; {advice}")
+        if self._scope is not None and next(values.classes_named(name, self._scope), None) is not origin:
+            raise Refusal(f": {values.missing_class(name)}")
+        return name
+
+    def _converter_data(self, encoded: Any) -> tuple[Any, dict[str, Any]]:
+        data, found = self.write(encoded)
+        return data, {"of": found}
+
+    def _remember(self, value: Any, data: Any, found: Type) -> None:
+        self._check(self, value, data, found)
+
+    def _kind_of_mapping(self, value: Any) -> dict[str, Any]:
+        if isinstance(value, collections.defaultdict) and value.default_factory is not None:
+            if value.default_factory not in values.FACTORIES.values():
+                raise Refusal(": a replay cannot rebuild the factory of this defaultdict; return dict(...) of it")
+            return {"is": "dict", "factory": value.default_factory.__name__}
+        is_known = type(value) in values.DICTIONARIES.values()
+        return {"is": "dict", "class": type(value).__name__} if is_known else {"is": "dict"}
+
+    def _colliding(self, value: Mapping[Any, Any], node: dict[str, Any], as_json: bool) -> Written:
+        return super()._colliding(value, node, True) if as_json else self._mapping(value, node, True)
+
+    def _outer_record(self, record: Any, shape: Shape) -> Written:
+        fields = getattr(record, "__dict__", {})
+        is_usual = shape.is_simple and tuple(fields) == shape.fields and not (shape.has_extras and record.model_extra)
+        fields = fields if is_usual else self._written_fields(record, shape)
+        data, types = {}, []
+        for name, part in fields.items():
+            try:
+                data[name], found = self.write(part)
+            except Refusal as refusal:
+                data[name], found = self._unwritable(record, shape, name, refusal)
+            types.append(found)
+        given = records.given_fields(record) if shape.is_model else shape.fields
+        unset = tuple([name for name in shape.fields if name not in given])
+        others = {} if is_usual or shape.is_tuple else self._attributes(record, fields)
+
+        def make() -> dict[str, Any]:
+            node = {"is": "record", "class": self._name(shape.kind), "members": dict(zip(data, types))}
+            more = {
+                "declared": shape.declared if is_usual else "".join(shape.digests.get(each, "-" * 8) for each in data),
+                "names": {name: None for name in data if name not in shape.digests}, "unset": list(unset),
+                "attributes": others, "arguments": _arguments(shape.kind),
+            }
+            return {**node, **{name: each for name, each in more.items() if each}}
+
+        return data, self._node((shape, tuple(types), unset) if is_usual else repr(make()), make)
+
+    def _written_fields(self, record: Any, shape: Shape) -> dict[str, Any]:
+        """A field that a model must never write is lost, unless it has its default."""
+        fields = self._fields(record, shape)
+        for name in [each for each in shape.excluded if each in fields]:
+            if not shape.is_required(name) and _is_alike(fields[name], shape.default(name)):
+                del fields[name]
+            else:
+                fields[name] = _Excluded()
+        return fields
+
+    def _unwritable(self, record: Any, shape: Shape, name: str, refusal: Refusal) -> Written:
+        """A model can write more types than the SDK, such as URLs."""
+        if name in shape.excluded:
+            refusal = Loss(" is excluded from the JSON of its model, so it would be lost")
+        elif shape.is_model and not isinstance(refusal, (Loss, _NoNumber)):
+            with contextlib.suppress(Exception):
+                data = json.loads(records.model_text(record))
+                data = data if shape.is_root else next(data[key] for key in data if shape.field_of.get(key) == name)
+                if records.as_declared(shape.kind, name, data) == getattr(record, name):
+                    return data, OWN
+        if self._scope is not None:
+            raise refusal.within(f".{name}")
+        self.is_whole = False
+        return None, AGAIN
+
+    def _attributes(self, record: Any, fields: Mapping[str, Any]) -> dict[str, list[Any]]:
+        found, known = {}, dict.fromkeys([*fields, *shape_of(type(record)).fields])
+        for name, part in records.other_attributes(record, known).items():
+            with contextlib.suppress(Refusal, RecursionError):  # Such as a lock, which the record creates itself.
+                found[name] = list(self.write(part))
+        return found
+
+
+def _is_alike(one: Any, other: Any) -> bool:
+    """Pydantic 1 takes the models of two classes for equal."""
+    return bool(one == other) and repr(one) == repr(other)
+
+
+class _Excluded:
+    """Stands for the value of a field that must not be written."""
+
+
+def _arguments(kind: Any) -> list[Any]:
+    """The paths of the type arguments of a model, as values.find_generic takes them, if they are all classes."""
+    arguments = records.generic_parts(kind)[1]
+    if not all(isinstance(each, type) and not typing.get_args(each) for each in arguments):
+        return []
+    return [[values.class_name(records.generic_parts(each)[0]), *_arguments(each)] for each in arguments]
+
+
+def to_json(value: Any) -> Any:
+    """Returns the JSON alone, as for a key or a declared default. Raises TypeError or ValueError if there is none."""
+    try:
+        return Writer(checks=False).write(value)[0]
+    except Refusal as refusal:
+        raise refusal.about("the value") from None
