@@ -47,7 +47,7 @@ spec:
   selector:
     app: clusterd
   ports:
-    - {name: http, port: 9180, protocol: TCP}
+    - {name: https, port: 9180, protocol: TCP}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -102,7 +102,8 @@ spec:
             - --name=$(POD_NAME)
             - --listen=$(POD_IP):9189 # with IPv6: [$(POD_IP)]:9189
             - --http=0.0.0.0:9180 # with IPv6: [::]:9180
-            - --http-insecure # plain HTTP in the pod network; for HTTPS, use --tls-cert and --tls-key instead
+            - --tls-cert=/run/secrets/clusterd-tls/tls.crt
+            - --tls-key=/run/secrets/clusterd-tls/tls.key
             - --http-hosts=clusterd-http,clusterd-http.$(NAMESPACE),clusterd-http.$(NAMESPACE).svc,clusterd-http.$(NAMESPACE).svc.cluster.local
             - --join=k8s:clusterd
             - --expect=3
@@ -110,7 +111,7 @@ spec:
           ports:
             - {name: clusterd, containerPort: 9189, protocol: TCP}
             - {name: gossip, containerPort: 9189, protocol: UDP}
-            - {name: http, containerPort: 9180, protocol: TCP}
+            - {name: https, containerPort: 9180, protocol: TCP}
           readinessProbe:
             exec:
               command: [clusterctl, --timeout, 2s, status]
@@ -120,10 +121,14 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/clusterd}
             - {name: secret, mountPath: /run/secrets/clusterd, readOnly: true}
+            - {name: tls, mountPath: /run/secrets/clusterd-tls, readOnly: true}
       volumes:
         - name: secret
           secret:
             secretName: clusterd
+        - name: tls
+          secret:
+            secretName: clusterd-tls # a certificate for the names in --http-hosts
   volumeClaimTemplates:
     - metadata:
         name: data

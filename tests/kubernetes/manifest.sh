@@ -39,6 +39,8 @@ kubectl create namespace shop >/dev/null
 kubectl label namespace shop pod-security.kubernetes.io/{enforce,warn}=restricted >/dev/null
 kubectl create -f - >/dev/null <<<'{"apiVersion": "v1", "kind": "Node", "metadata": {"name": "machine"}}'
 kubectl create secret generic clusterd --from-file=secret="$secret" >/dev/null
+guide=$source_root/docs/operations/kubernetes.md
+said=$(sed -n '/^openssl req/,/^kubectl create configmap/p' "$guide" | namespace=shop sh -e 2>&1) || fail "$said"
 said=$(kubectl apply --warnings-as-errors -f "$source_root/packaging/kubernetes/clusterd.yaml" 2>&1) || fail "$said"
 ok "the manifest is accepted without a warning"
 has_pod() { sleep 0.5 && kubectl get pod "$1" &>/dev/null; }
@@ -59,8 +61,16 @@ issue_token() { # POD KIND NAME
 	kubectl create token clusterd --bound-object-kind "$2" --bound-object-name "$3" >"$1.mount/next"
 	mv "$1.mount/next" "$1.mount/token"
 }
+mount_certificate() { # POD: prints the path at which the container expects it
+	local name file
+	name=$(kubectl get pod "$1" -o 'jsonpath={.spec.volumes[?(@.name=="tls")].secret.secretName}')
+	for file in crt key; do
+		kubectl get secret "$name" -o "jsonpath={.data.tls\\.$file}" | base64 -d >"$1.mount/tls.$file"
+	done
+	field_of "$1" 'volumeMounts[?(@.name=="tls")].mountPath'
+}
 run_pod() { # POD HOST
-	local arguments
+	local arguments tls
 	until_true "$1 exists" has_pod "$1"
 	kubectl create -f - >/dev/null <<<"{\"apiVersion\": \"v1\", \"kind\": \"Binding\", \"metadata\": {\"name\": \"$1\"},
 		\"target\": {\"kind\": \"Node\", \"name\": \"machine\"}}"
@@ -68,7 +78,8 @@ run_pod() { # POD HOST
 	kubectl get configmap kube-root-ca.crt -o 'jsonpath={.data.ca\.crt}' >"$1.mount/ca.crt"
 	printf shop >"$1.mount/namespace"
 	issue_token "$1" Pod "$1"
-	read -ra arguments <<<"$(field_of "$1" 'args[*]' |
+	tls=$(mount_certificate "$1")
+	read -ra arguments <<<"$(field_of "$1" 'args[*]' | sed "s#$tls/#$work/$1.mount/#g" |
 		sed "s/\$(POD_NAME)/$1/; s/\$(POD_IP)/$(address_in "$2")/; s/\$(NAMESPACE)/shop/g; s#/run/secrets/clusterd/secret#$secret#")"
 	# Like the container, it has no capabilities.
 	KUBERNETES_SERVICE_HOST=$api KUBERNETES_SERVICE_PORT=6443 launch "$2" setpriv --no-new-privs --bounding-set -all \
@@ -90,7 +101,8 @@ until_true "the three servers find each other" voters_are 3 clusterd-0
 
 # --- A worker in another pod, with the guide's variables
 
-url=$(sed -n 's/.*name: CLUSTERD_URL, value: "\(.*\)".*/\1/p' "$source_root/docs/operations/kubernetes.md")
+url=$(sed -n 's/.*name: CLUSTERD_URL, value: "\(.*\)".*/\1/p' "$guide")
+kubectl get configmap clusterd-ca -o 'jsonpath={.data.ca\.crt}' >ca.crt
 token=$(of clusterd-0 token create worker --role write)
 cat >double.py <<'END'
 import threading, clusterd
@@ -108,12 +120,13 @@ finds_service() {
 	[ "$(wc -l <hosts)" = 3 ]
 }
 run_worker() { # URL
-	CLUSTERD_URL=$1 CLUSTERD_TOKEN=$token PYTHONPATH=$source_root/sdk/python inside worker unshare --mount \
+	SSL_CERT_FILE=$work/ca.crt CLUSTERD_URL=$1 CLUSTERD_TOKEN=$token PYTHONPATH=$source_root/sdk/python inside worker unshare --mount \
 		sh -c 'mount --bind hosts /etc/hosts && timeout 120 python3 -B double.py'
 }
 until_true "the service for workers has three endpoints" finds_service
 same "a worker and a client connect to it" "$(run_worker "$url")" 42
 same "also from another namespace" "$(run_worker "${url/http:9180/http.shop:9180}")" 42
+same "plain HTTP gets no answer" "$(inside worker curl -s -m 10 -o /dev/null -w '%{http_code}' "http://$(address_in old0):9180/v1/health")" 000
 
 # --- Tokens rotate
 
