@@ -1,5 +1,5 @@
 // The entry point of the web UI: logs in, then shows the page that the address names.
-import { isLoggedIn, logIn, messageOf, session } from "./lib/api.js";
+import { canOpen, isLoggedIn, logIn, messageOf, session } from "./lib/api.js";
 import { replace } from "./lib/dom.js";
 import { restoreScroll } from "./lib/scroll.js";
 import { View, currentAddress, href } from "./lib/view.js";
@@ -65,6 +65,12 @@ const missingPage = () => [
   empty("search", "There is no page at this address", link(href([]), "Go to the overview")),
 ];
 
+/** @type {Page} */
+const closedPage = () => [
+  pageHeader("Not available"),
+  empty("lock", "This page needs the role read", "Your login sees only names and states."),
+];
+
 /** @type {{view: View, main: HTMLElement} | null} The frame around the pages, while the user is logged in. */
 let frame = null;
 /** @type {{view: View, path: string} | null} */
@@ -100,7 +106,8 @@ function show(problem) {
   }
   page?.view.close();
   page = { view: new View(), path };
-  const build = PAGES.get(parts.map((part, i) => (i === 0 ? part : "*")).join("/")) ?? missingPage;
+  const wanted = PAGES.get(parts.map((part, i) => (i === 0 ? part : "*")).join("/"));
+  const build = wanted === undefined ? missingPage : canOpen(parts[0] ?? "") ? wanted : closedPage;
   frame.main.focus({ preventScroll: true });
   replace(frame.main, build(page.view, parts[1] ?? ""));
   restoreScroll(true);

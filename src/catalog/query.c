@@ -4,6 +4,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "catalog/functions.h"
+#include "catalog/public_views.h"
 #include "catalog/statement.h"
 #include "catalog/tables/file_references.h"
 #include "os/clock.h"
@@ -48,6 +49,8 @@ struct query_reader {
 	struct functions functions;
 	bool (*unwanted)(const void *context);
 	const void *context;
+	bool is_public;     /* It has the views of public_views.c. */
+	const char *person; /* Those views show this user's jobs whole. */
 };
 
 /* --- what may be asked -------------------------------------------------------------------------------------------- */
@@ -144,7 +147,7 @@ static void find_temporary(struct query_reader *reader)
 
 /* --- the reader --------------------------------------------------------------------------------------------------- */
 
-int query_reader_open(const char *catalog_path, struct query_reader **ret_reader, struct error *error)
+static int open_reader(const char *catalog_path, bool is_public, struct query_reader **ret_reader, struct error *error)
 {
 	sqlite3 *database;
 	int result = sqlite_open_file(catalog_path, SQLITE_OPEN_READONLY, NULL, &database, error);
@@ -158,25 +161,31 @@ int query_reader_open(const char *catalog_path, struct query_reader **ret_reader
 	sqlite3_limit(database, SQLITE_LIMIT_LIKE_PATTERN_LENGTH, FUNCTIONS_SHORT_PATTERN);
 	sqlite3_limit(database, SQLITE_LIMIT_ATTACHED, 0);
 	/* Other virtual tables show raw pages (sqlite_dbpage) or the statements of other clients (sqlite_stmt). */
-	sqlite3_drop_modules(database, (const char *[]){"json_each", "json_tree", "jsonb_each", "jsonb_tree", "dbstat", NULL});
-	/* What a query sorts or gathers goes to temporary files when it is larger than the cache. */
-	int code = sqlite3_exec(database,
-	                        "PRAGMA query_only = ON; PRAGMA cache_size = -1024; PRAGMA temp_store = FILE;"
-	                        "PRAGMA mmap_size = 0; SELECT count(*) FROM sqlite_schema",
-	                        NULL, NULL, NULL);
-	if (code != SQLITE_OK) {
-		result = sqlite_read_failure(database, code, error, "read", catalog_path);
-		sqlite3_close(database);
-		return result;
-	}
+	sqlite3_drop_modules(database, (const char *[]){"json_each", "json_tree", "jsonb_each", "jsonb_tree",
+	                                                is_public ? NULL : "dbstat", NULL});
 	struct query_reader *reader = mem_zero(sizeof *reader);
 	reader->database = database;
+	reader->is_public = is_public;
+	/* What a query sorts or gathers goes to temporary files when it is larger than the cache. */
+	int code = sqlite3_exec(database,
+	                        "PRAGMA cache_size = -1024; PRAGMA temp_store = FILE;"
+	                        "PRAGMA mmap_size = 0; SELECT count(*) FROM sqlite_schema",
+	                        NULL, NULL, NULL);
+	if (code == SQLITE_OK && is_public)
+		code = public_views_create(database, &reader->person);
+	if (code == SQLITE_OK)
+		code = sqlite3_exec(database, "PRAGMA query_only = ON", NULL, NULL, NULL);
+	if (code != SQLITE_OK) {
+		result = sqlite_read_failure(database, code, error, "read", catalog_path);
+		query_reader_close(reader);
+		return result;
+	}
 	sqlite3_set_authorizer(database, authorize, reader);
 	find_temporary(reader);
 	sqlite3_progress_handler(database, STEPS_BETWEEN_LOOKS, has_to_end, reader);
 	reader->functions = (struct functions){.has_to_end = has_to_end, .context = reader};
 	code = functions_replace(database, &reader->functions);
-	if (code == SQLITE_OK)
+	if (code == SQLITE_OK && !is_public)
 		code = file_reference_table_add(database);
 	if (code != SQLITE_OK) {
 		result = sqlite_failure(database, code, error, "open", catalog_path);
@@ -185,6 +194,21 @@ int query_reader_open(const char *catalog_path, struct query_reader **ret_reader
 	}
 	*ret_reader = reader;
 	return 0;
+}
+
+int query_reader_open(const char *catalog_path, struct query_reader **ret_reader, struct error *error)
+{
+	return open_reader(catalog_path, false, ret_reader, error);
+}
+
+int query_reader_open_public(const char *catalog_path, struct query_reader **ret_reader, struct error *error)
+{
+	return open_reader(catalog_path, true, ret_reader, error);
+}
+
+void query_reader_set_person(struct query_reader *reader, const char *person)
+{
+	reader->person = person;
 }
 
 void query_reader_heed(struct query_reader *reader, bool (*unwanted)(const void *context), const void *context)
@@ -357,7 +381,12 @@ static int find_statement(struct query_reader *reader, const char *sql, msec tim
 			oldest = cached;
 	}
 	sqlite3_stmt *statement = NULL;
-	int result = prepare(reader, sql, time_limit, &statement, error);
+	struct buffer rewritten = BUFFER_EMPTY;
+	int result = reader->is_public ? public_views_rewrite(sql, &rewritten, error) : 0;
+	if (result == 0)
+		result = prepare(reader, reader->is_public ? buffer_string(&rewritten) : sql, time_limit, &statement,
+		                 error);
+	buffer_finish(&rewritten);
 	if (result != 0)
 		return result;
 	if (strlen(sql) > CACHED_SQL_SIZE) {
@@ -564,10 +593,11 @@ int query_run_typed(struct query_reader *reader, const char *sql, const char *co
 		return result;
 	/* Start over with the slower LIKE and GLOB. Replacing them cannot be undone, hence another connection. */
 	struct query_reader *other;
-	result = query_reader_open(sqlite3_db_filename(reader->database, "main"), &other, error);
+	result = open_reader(sqlite3_db_filename(reader->database, "main"), reader->is_public, &other, error);
 	if (result != 0)
 		return result;
 	query_reader_heed(other, reader->unwanted, reader->context);
+	other->person = reader->person;
 	other->deadline_ms = reader->deadline_ms;
 	int code = functions_replace_patterns(other->database, &other->functions);
 	result = code != SQLITE_OK ? query_failure(other, code, time_limit, error)

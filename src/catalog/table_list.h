@@ -127,6 +127,64 @@
 	OTHER("topic_client", "Publishers and subscribers, with their jobs") \
 	OTHER("worker_build", "Builds with their numbers of tasks and instances") \
 	OTHER("workload", "Tasks and steps that run or wait")
+
+/* The columns that the role `view` and personal tokens can read (public_views.c). A column that is not listed is private,
+ * and reads as NULL. A table that is not listed appears empty. The catalog's views follow from their tables.
+ *
+ *   X(table, public columns, the condition under which the private columns of the row `t` can be read)
+ *
+ * Ids, names of definitions, owners, states, counts, times, resources, exit codes and nodes are public. Nothing that can
+ * quote an argument, a result, an error, a source or a key is. A column with `?` is private too, but reads as an empty text
+ * unless it is NULL. Slurm's listings test `incomplete_task.error` for NULL, and HTTP promises a text for the others.
+ * The test unit/public_views fails unless docs/reference/public-columns.md has the same list. */
+#define NOBODY "0"
+#define OF_OWN_JOB "(SELECT job_owner FROM main.job WHERE id = t.job) = calling_person()"
+#define CATALOG_PUBLIC_COLUMNS(X) \
+	X("meta", "key", \
+	  "t.key IN ('cluster_id', 'schema_version', 'machine_version', 'applied_index', 'history_seq')") \
+	X("setting", "name", "t.name IN ('paused', 'retention')") \
+	X("node", "id name role address datacenter state generation tags cpu memory port_low port_high eligible " \
+	  "drain drain_until_ms resources", NOBODY) \
+	X("node_restart", "node generation", NOBODY) \
+	X("process", "name version kind signature? registered_ms", NOBODY) \
+	X("paused_process", "name paused_ms", NOBODY) \
+	X("pi_instance", "id process version state started_ms finished_ms step failing priority phase due_ms worker_job " \
+	  "build refused_build move_to keep_id started_by forked_ms", NOBODY) \
+	X("pi_call", "instance ref process state attempts node called_ms returned_ms kind version attempt step " \
+	  "started_ms due_ms lost earlier crashes", NOBODY) \
+	X("pi_history", "seq instance time_ms kind ref", NOBODY) \
+	X("pi_usage", "instance ref attempt allocation cpu memory cpu_ms peak_memory", NOBODY) \
+	X("step_result", "instance ref computed_ms source_instance source_ref", NOBODY) \
+	X("instance_parent", "instance parent ref started detached", NOBODY) \
+	X("instance_deadline", "instance duration_ms due_ms exceeded", NOBODY) \
+	X("instance_fork", "instance origin", NOBODY) \
+	X("timer", "due_ms instance ref", NOBODY) \
+	X("workflow_activity", "minute_ms process started retried completed failed cancelled total_ms longest_ms", NOBODY) \
+	X("call_queue", "id state process version priority troubled calls", NOBODY) \
+	X("call_entry", "instance ref queue ready_ms", NOBODY) \
+	X("call_share", "queue started_by calls since_ms instance", NOBODY) \
+	X("problem_record", "kind subject severity cause? remedy? since_ms instance job ended_ms acknowledged_until_ms", NOBODY) \
+	X("job", "id name version type state count running completed failed lost submitted_ms started_ms " \
+	  "finished_ms next_task parent priority next_ms instance ref attempt start_version start_paused " \
+	  "retried_by started_by job_owner job_label", \
+	  "t.job_owner = calling_person()") \
+	X("allocation", "id job task version node state attempt ports healthy exit_code exit_signal placed_ms started_ms " \
+	  "finished_ms registered stopping failures window_ms backup_stop serving resources cpu memory " \
+	  "cpu_ms peak_memory end_cause", OF_OWN_JOB) \
+	X("incomplete_task", "job first_task last_task error?", OF_OWN_JOB) \
+	X("job_task", "job task attempts failures window_ms due_ms", NOBODY) \
+	X("job_port", "job version position name checked", NOBODY) \
+	X("task_request", "name version attempt cpu memory resources task_workers", NOBODY) \
+	X("personal_settings", "name version settings confined timeout_ms jobs", NOBODY) \
+	X("expired_job", "name id completed", NOBODY) \
+	X("rollout", "job kind state version previous_version started_ms finished_ms promoted restart " \
+	  "first_allocation revision was_unhealthy", NOBODY) \
+	X("verdict", "job version verdict cause changed_ms", NOBODY) \
+	X("schedule", "job paused backfill_run suspended_ms", NOBODY) \
+	X("schedule_queue", "job backfill due_ms", NOBODY) \
+	X("schedule_skip", "job seq first_ms last_ms count reason next_ms", NOBODY) \
+	X("build", "job build state created_ms promoted_ms promoted checked check_state move reverted crashed", NOBODY) \
+	X("task_build", "process version job build", NOBODY)
 /* clang-format on */
 
 #endif

@@ -44,7 +44,8 @@ struct event_stream {
 	uint64_t instance; /* 0: all */
 	uint64_t types;
 	bool reports_gaps;
-	bool scoped;                 /* its token sees only some instances */
+	bool scoped;         /* its token sees only some instances */
+	bool without_values; /* It has the role `view`, and must not get the pages that were read for other roles. */
 	struct event_stream *source; /* itself if it is a source; NULL if it is in no group */
 	LIST_HEAD(, event_stream) subscribers;
 	LIST_ENTRY(event_stream) link; /* among the sources, or the subscribers of its source */
@@ -94,7 +95,7 @@ static void leave_group(struct event_stream *stream)
 
 static bool see_the_same(const struct event_stream *one, const struct event_stream *other)
 {
-	return (!one->scoped && !other->scoped) ||
+	return (!one->scoped && !other->scoped && one->without_values == other->without_values) ||
 	       memcmp(one->exchange->identity, other->exchange->identity, TOKEN_IDENTITY_SIZE) == 0;
 }
 
@@ -253,9 +254,10 @@ static void write_page(struct exchange *exchange, const Clusterd__Wire__Response
 static void read_page(struct exchange *exchange)
 {
 	struct event_stream *stream = exchange->state;
+	const char *of_all = stream->without_values ? PUBLIC_EVENTS_OF_ALL : EVENTS_OF_ALL;
 	struct query query = query_begin("");
 	arena_reset(&exchange->arena); /* It holds only the previous query. */
-	query_add_number(exchange, &query, stream->instance != 0 ? EVENTS_OF_ONE : EVENTS_OF_ALL, stream->last_seq);
+	query_add_number(exchange, &query, stream->instance != 0 ? EVENTS_OF_ONE : of_all, stream->last_seq);
 	query_add_number(exchange, &query, "", stream->instance != 0 ? (int64_t)stream->instance : PAGE_EVENTS + 1);
 	stream->querying = true;
 	stream->unread = false;
@@ -390,6 +392,7 @@ static void stream_create(struct exchange *exchange)
 	stream->exchange = exchange;
 	stream->types = types;
 	stream->scoped = scoped;
+	stream->without_values = credential != NULL && credential->role == TOKEN_ROLE_VIEW;
 	stream->reports_gaps = reports_gaps;
 	memset(exchange->values, 0, sizeof exchange->values);
 	write_text(exchange, SLICE(": connected\n\n"));

@@ -156,7 +156,8 @@ static uint64_t entitlement(struct exchange *exchange, const Clusterd__Wire__Res
 	if (exchange->link_claims != NULL)
 		return exchange->link_claims->kind == LINK_READ ? exchange->link_claims->instance : 0;
 	const struct credential *credential = node_credential(exchange->http->node, exchange->identity);
-	if (credential == NULL || credential->role == TOKEN_ROLE_READ || credential->role == TOKEN_ROLE_TASK)
+	if (credential == NULL || credential->role == TOKEN_ROLE_VIEW || credential->role == TOKEN_ROLE_READ ||
+	    credential->role == TOKEN_ROLE_TASK)
 		return 0;
 	if (credential->role != TOKEN_ROLE_APP)
 		return LINKS_OF_ALL;

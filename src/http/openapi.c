@@ -179,7 +179,7 @@ static void write_link_kinds(struct json_writer *json, const struct route *route
 static void write_roles(struct json_writer *json, const struct route *route)
 {
 	json_begin_array(json, "x-roles");
-	for (enum token_role role = TOKEN_ROLE_READ; role <= TOKEN_ROLE_SCOPED_WORK; role++) {
+	for (enum token_role role = TOKEN_ROLE_READ; role <= TOKEN_ROLE_VIEW; role++) {
 		if (role != TOKEN_ROLE_TASK && route_allows(route, role))
 			json_write_string(json, NULL, token_role_wire_name(role));
 	}

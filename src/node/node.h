@@ -38,6 +38,8 @@ struct node_query {
 	uint32_t row_limit;
 	msec time_limit;
 	struct pool_user user;
+	bool is_public;     /* It may read only the public columns (catalog/table_list.h). */
+	const char *person; /* Unless this is NULL, it may also read the private columns of this user's jobs. */
 };
 
 #define NODE_CLUSTER_ID_SIZE 33 /* 32 hex digits and a NUL; "": none yet */

@@ -1,5 +1,5 @@
 /* The SQL about the owners of jobs. See jobs.h for the conventions. The owner of a personal job is its Unix user, and the
- * owner of any other job is the token that started it. person_statements.c lists what a personal token may run. */
+ * owner of any other job is the token that started it. */
 #ifndef CLUSTERD_QUERIES_PEOPLE_H
 #define CLUSTERD_QUERIES_PEOPLE_H
 
@@ -12,7 +12,7 @@
 #define WHO_ASKS "SELECT value, ?1 AS token, ?2 AS user FROM meta WHERE key = 'machine_version'"
 
 /* One of these follows WITH_LISTED_JOBS, and defines `shown_job`, which adds `owner` and `label`. The second is
- * for personal tokens, and has only the columns that everybody may see. */
+ * for personal tokens, to which nodes of release 0.10 allow only that text. */
 #define SHOWN_JOBS_OF(columns) ", shown_job AS NOT MATERIALIZED (SELECT " columns " FROM listed_job) "
 #define OWNER_AND_LABEL "coalesce(job_owner, started_by) AS owner, job_label AS label"
 #define SHOWN_JOBS SHOWN_JOBS_OF("*, " OWNER_AND_LABEL)

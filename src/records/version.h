@@ -210,6 +210,7 @@ enum {
 	FEATURE_SETTLED_ENDS = 12,    /* An accepted signal or start is handled, refused or reported. */
 	FEATURE_FORCED_RETRIES = 12,  /* The command `fail` names the failures that ended it, and their handlers. */
 	FEATURE_VALUE_TYPES = 12,     /* The types of a value travel beside its JSON. */
+	FEATURE_VIEW_ROLE = 12,       /* A token can have the role `view`. */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

@@ -90,6 +90,8 @@ enum request_permission request_permission(const Clusterd__Wire__Request *reques
 		return PERMISSION_ADMIN;
 	if (request->body_case == BODY(OPEN_INGRESS_SECRET) && request->open_ingress_secret->without_key)
 		return PERMISSION_READ;
+	if (request->body_case == BODY(MEMBERS) && request->members->backups)
+		return PERMISSION_READ;
 	/* A worker needs the signature of its process, but not the source. */
 	if (request->body_case == BODY(INSPECT) &&
 	    request->inspect->what_case == CLUSTERD__WIRE__INSPECT__WHAT_PROCESS && request->inspect->process->files)

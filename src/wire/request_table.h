@@ -31,7 +31,7 @@
 	X(SET_QUEUE_LIMIT, WRITE, LEADER, WRITE, never, request_set_queue_limit, .audit = {"queue limit", "pattern"}) \
 	X(PAUSE_PROCESS, WRITE, LEADER, WRITE, never, request_pause_process, \
 	  .frees_space = true, .audit = {"process pause", "name"}) \
-	X(EXPLAIN_WORKLOAD, READ, LEADER, READ, never, request_explain_workload, ) \
+	X(EXPLAIN_WORKLOAD, READ, LEADER, VIEW, never, request_explain_workload, ) \
 	X(FIND_WAITING, READ, LEADER, READ, never, request_find_waiting, ) \
 	X(MOVE_INSTANCE, WRITE, LEADER, WRITE, never, request_move_instance, ) \
 	X(SIGNAL, WRITE, LEADER, WRITE, never, request_signal, ) \
@@ -46,14 +46,14 @@
 	X(APPEND_CHUNKS, WRITE, LEADER, WORK, never, request_append_chunks, ) \
 	X(READ_CHUNKS, READ, CONSISTENT, READ, chunks_block, request_read_chunks, ) \
 	X(LIST_WORKERS, READ, LEADER, READ, never, request_list_workers, ) \
-	X(WATCH, READ, CONSISTENT, READ, always, request_watch, ) \
+	X(WATCH, READ, CONSISTENT, VIEW, always, request_watch, ) \
 	X(INSPECT, READ, CONSISTENT, READ, never, request_inspect, ) \
 	/* The catalog */ \
 	X(CORRECT_TIME, WRITE, LEADER, ADMIN, never, request_correct_time, \
 	  .frees_space = true, .audit = {"time correct", NULL}) \
 	X(SET_SETTING, WRITE, LEADER, ADMIN, never, request_set_setting, \
 	  .frees_space = true, .audit = {"setting set", "name"}) \
-	X(QUERY, READ, CONSISTENT, READ, never, request_query, ) \
+	X(QUERY, READ, CONSISTENT, VIEW, never, request_query, ) \
 	X(SAVE_SNAPSHOT, READ, CONSISTENT, ADMIN, never, request_save_snapshot, .audit = {"snapshot save", NULL}) \
 	X(CATALOG_LIST, READ, ANY_SERVER, READ, never, request_catalog_list, ) \
 	X(CATALOG_WATCH, READ, ANY_SERVER, READ, always, request_catalog_watch, ) \
@@ -75,10 +75,10 @@
 	X(KEEP_LEASE, CONTROL, LEADER, WRITE, never, request_keep_lease, .via = request_keep_lease_arrived) \
 	X(REVOKE_LEASE, WRITE, LEADER, WRITE, never, request_revoke_lease, .form = ANSWER_WRITTEN, .frees_space = true) \
 	/* The cluster */ \
-	X(STATUS, READ, THIS_NODE, READ_OR_WORK, status_blocks, request_status, .via = request_read) \
-	X(MEMBERS, READ, THIS_NODE, READ, members_blocks, request_members, .intercept = request_members_forwarded) \
+	X(STATUS, READ, THIS_NODE, VIEW_OR_WORK, status_blocks, request_status, .via = request_read) \
+	X(MEMBERS, READ, THIS_NODE, VIEW, members_blocks, request_members, .intercept = request_members_forwarded) \
 	X(DIAGNOSE, READ, NAMED_NODE, READ, never, request_local, .service = HOST_DOCTOR) \
-	X(CREATE_LOGIN_CODE, CONTROL, THIS_NODE, READ, never, request_local, .service = HOST_LOGIN) \
+	X(CREATE_LOGIN_CODE, CONTROL, THIS_NODE, VIEW, never, request_local, .service = HOST_LOGIN) \
 	X(LIST_SECRET_KEYS, READ, THIS_NODE, READ, never, request_list_secret_keys, .intercept = request_secret_keys_forwarded) \
 	X(LEAVE, CONTROL, THIS_NODE, ADMIN, never, request_leave, .audit = {"member leave", NULL}) \
 	X(HAND_OVER_FILES, CONTROL, THIS_NODE, ADMIN, never, request_hand_over_files, \
@@ -139,7 +139,7 @@
 	X(CONTINUE_VOLUME, CONTROL, NAMED_NODE, ADMIN, never, request_local, .service = HOST_VOLUMES) \
 	X(AWAIT_JOB, READ, CONSISTENT, READ, always, request_await_job, ) \
 	X(DESCRIBE_IMAGE, READ, LEADER, WRITE, always, request_describe_image, ) \
-	X(EXPLAIN_JOB, READ, LEADER, READ, never, request_explain_job, ) \
+	X(EXPLAIN_JOB, READ, LEADER, VIEW, never, request_explain_job, ) \
 	X(TASK_READY, WRITE, LEADER, WRITE, never, request_task_ready, ) \
 	/* Tasks and programs on one node */ \
 	X(READ_OUTPUT, READ, NAMED_NODE, READ, never, request_local, .service = HOST_OUTPUT) \

@@ -169,7 +169,7 @@ static char *describe_properties(struct node *node, const struct probe *probe)
 	struct buffer text = BUFFER_EMPTY;
 	buffer_format(&text, "%s, %s%s; roles:", kinds[type->kind], routes[type->route],
 	              type->blocks(probe->request) ? ", blocks" : "");
-	for (enum token_role role = TOKEN_ROLE_READ; role <= TOKEN_ROLE_TASK; role++) {
+	for (enum token_role role = TOKEN_ROLE_READ; role <= TOKEN_ROLE_VIEW; role++) {
 		if (token_role_allows(role, request_permission(probe->request)))
 			buffer_format(&text, " %s", token_role_name(role));
 	}

@@ -464,4 +464,34 @@ describe("the pages of the web UI", () => {
       assert.equal(await page.locator("main [type=checkbox]").count(), 0);
     }
   });
+
+  it("shows names and states to the role view, without values or errors", async () => {
+    const headers = { Authorization: `Bearer ${await run("token", "create", "board", "--role", "view")}` };
+    const response = await fetch(`${cluster.url(NODE)}/v1/login/codes`, { method: "POST", headers });
+    await page.goto((await response.json()).url);
+    await shows(".role", "Names and states only");
+    const problems = [];
+    page.on("response", (answer) => answer.status() === 403 && problems.push(answer.url()));
+    assert.equal(await page.locator("nav[aria-label=Sections] a").count(), 6);
+    const [task] = await column(
+      `SELECT max(a.id) FROM allocation a JOIN job j ON j.id = a.job WHERE name = '${LONG_JOB}'`,
+    );
+    const schedules = await column("SELECT id FROM job WHERE type = 'periodic' LIMIT 1");
+    const tabs = ["call=1", "tab=history", "tab=children", "tab=usage"];
+    const addresses = [
+      ...["/workflows", "/jobs", "/workload", "/charts", "/sql", "/", `/jobs/${LONG_JOB}?task=${task}`, "/keys"],
+      ...schedules.map((id) => `/jobs/${id}`),
+      ...tabs.flatMap((tab) => [ids.undone, ids.review, ids.function].map((id) => `/workflows/${id}?${tab}`)),
+    ];
+    for (const address of addresses) {
+      await open(address);
+      await page.reload(); // Otherwise the previous page could still be there.
+      await page.locator("main > *").first().waitFor();
+      await page.locator("main .skeleton").first().waitFor({ state: "detached" });
+      const text = await page.locator("main").innerText();
+      if (/Cannot load|Not found|eu-central|no room|\bundefined\b/.test(text)) problems.push(`${address}: ${text}`);
+      assert.equal(text.includes("needs the role read"), address === "/keys", address);
+    }
+    assert.deepEqual(problems, []);
+  });
 });

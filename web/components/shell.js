@@ -1,5 +1,5 @@
 // The frame around every page: navigation, the state of the connection, and keyboard shortcuts.
-import { canChange, getStatus, logOut, messageOf, readLocally } from "../lib/api.js";
+import { canChange, canOpen, getStatus, logOut, messageOf, readLocally, seesValues } from "../lib/api.js";
 import { h, patch } from "../lib/dom.js";
 import { capitalize } from "../lib/format.js";
 import { currentAddress, href, navigate } from "../lib/view.js";
@@ -58,7 +58,9 @@ const SHORTCUTS = [
 ];
 
 function showShortcuts() {
-  const places = SECTIONS.map(({ key, label }) => /** @type {const} */ ([["g", key], `Go to ${label}`]));
+  const places = SECTIONS.filter(({ path }) => canOpen(path)).map(
+    ({ key, label }) => /** @type {const} */ ([["g", key], `Go to ${label}`]),
+  );
   const rows = [...places, ...SHORTCUTS].map(([keys, meaning]) =>
     h(
       "li",
@@ -144,10 +146,14 @@ export function shell(view) {
     const [first = ""] = currentAddress().parts;
     const current = first === "start" ? "workflows" : first;
     const groups = Object.entries(GROUPS).map(([title, sections]) => {
-      const links = sections.map(({ path, label, icon: name }) =>
-        h("a", { href: href([path]), "aria-current": path === current && "page" }, icon(name), label),
-      );
-      return title ? h("div", { role: "group", "aria-label": title }, h("span", {}, title), links) : links;
+      const links = sections
+        .filter(({ path }) => canOpen(path))
+        .map(({ path, label, icon: name }) =>
+          h("a", { href: href([path]), "aria-current": path === current && "page" }, icon(name), label),
+        );
+      return title && links.length > 0
+        ? h("div", { role: "group", "aria-label": title }, h("span", {}, title), links)
+        : links;
     });
     patch(navigation, groups);
     // On a phone the links are one row that scrolls.
@@ -168,7 +174,8 @@ export function shell(view) {
     iconButton("Log out", "logout", logOut),
   );
   const brand = h("a", { class: "brand", href: href([]) }, h("img", { src: "icon.svg", alt: "" }), "clusterd");
-  const role = !canChange() && h("span", { class: "chip role" }, "Read-only login");
+  const role =
+    !canChange() && h("span", { class: "chip role" }, seesValues() ? "Read-only login" : "Names and states only");
   const sidebar = h("aside", { class: "sidebar" }, brand, navigation, role, indicator, tools);
   return { element: h("div", { class: "app" }, sidebar, h("div", { class: "content" }, banner, main)), main };
 }

@@ -59,7 +59,14 @@ export const consistency = () => ({ consistency: localReads ? "local" : null });
 export const isLoggedIn = () => localStorage.getItem(TOKEN_KEY) !== null;
 
 /** Whether the role of the login permits changes. The node decides; this only spares the user a refusal. */
-export const canChange = () => !["read", "work"].includes(localStorage.getItem(ROLE_KEY) ?? "");
+export const canChange = () => !["view", "read", "work"].includes(localStorage.getItem(ROLE_KEY) ?? "");
+
+/** The role `view` sees names and states, but no values, sources or logs. */
+export const seesValues = () => localStorage.getItem(ROLE_KEY) !== "view";
+
+/** Whether the login can use the pages whose path begins with this word. @param {string} section */
+export const canOpen = (section) =>
+  seesValues() || ["", "workflows", "jobs", "workload", "charts", "sql"].includes(section);
 
 export const isAdmin = () => localStorage.getItem(ROLE_KEY) === "admin";
 

@@ -1,5 +1,5 @@
 // One workflow instance: its state and values, and tabs for the timeline, graph or children, logs and history.
-import { cached, getPage, getRow, path } from "../lib/api.js";
+import { cached, getPage, getRow, path, seesValues } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { isFunction } from "../lib/flow.js";
 import { capitalize, count, elapsed, plural, shorten, sum, timestamp, withoutColors } from "../lib/format.js";
@@ -59,8 +59,12 @@ async function load(id, values) {
     // A function that restarts itself gets new arguments.
     values(`${instance.finished_ms} ${instance.args}`),
     getPage(`instances/${id}/progress`),
-    unfinished ? getPage(`instances/${id}/calls`, { kind: "signal", progress: "waiting", limit: 5 }, ["args"]) : null,
-    getPage(`instances/${id}/signals`, { limit: SIGNALS_SHOWN }, ["key", "value"]),
+    unfinished && seesValues()
+      ? getPage(`instances/${id}/calls`, { kind: "signal", progress: "waiting", limit: 5 }, ["args"])
+      : null,
+    seesValues()
+      ? getPage(`instances/${id}/signals`, { limit: SIGNALS_SHOWN }, ["key", "value"])
+      : { items: [], next: null },
     instance.state === "failed" || unfinished ? explain(id) : null,
     getPage("instances", { forked_from: id, brief: true, limit: FORKS_SHOWN }),
     loadMoves(instance),
@@ -124,6 +128,7 @@ function failure(view, { instance: { state, error }, calls, explanation }, inCod
 function obstacle(view, { instance, explanation }) {
   const { id, phase, queue, due_ms } = instance;
   if (phase === "delayed") return ui.notice("waiting", `Delayed until ${timestamp(due_ms).slice(0, 19)}`);
+  if (phase === "queued" && !seesValues()) return ui.notice("waiting", "Waiting for its turn");
   if (phase === "queued" && queue === null)
     return ui.notice("waiting", "Waiting for the previous workflow with its key, or for another run of its schedule");
   if (phase === "queued")
@@ -223,6 +228,7 @@ function summary(view, data, inCode) {
       { class: "columns values", "data-key": "values" },
       args !== "null" && ui.card("Arguments", codeBlock(args, "json", SUMMARY_WIDTH)),
       state === "completed" &&
+        seesValues() &&
         ui.card(
           "Result",
           [codeBlock(result, "json", SUMMARY_WIDTH), hasFiles && downloadCommand(id)],
@@ -276,7 +282,7 @@ function history(view, id) {
     ],
     [
       "Detail",
-      ({ detail }) => detail !== "{}" && (detail === "null" ? "Too long to show" : jsonCell(detail)),
+      ({ detail }) => seesValues() && detail !== "{}" && (detail === "null" ? "Too long to show" : jsonCell(detail)),
       "fill optional",
     ],
   ];
@@ -320,9 +326,9 @@ function content(view, instance, definition) {
   const { id } = instance;
   const inCode = isFunction(definition);
   /** @type {[name: string, label: string, build: (view: View) => import("../lib/dom.js").Content][]} */
-  const tabs = [
+  const allTabs = [
     ["", "Timeline", (child) => timeline(child, id)],
-    inCode
+    inCode || !seesValues()
       ? ["children", "Children", (child) => children(child, id)]
       : ["graph", "Graph", (child) => instanceGraph(child, id, definition)],
     ["logs", "Logs", (child) => stepLogs(child, id, null)],
@@ -333,6 +339,7 @@ function content(view, instance, definition) {
     ["streams", "Streams", (child) => streams(child, id)],
     ["links", "Links", (child) => links(child, id)],
   ];
+  const tabs = allTabs.filter(([name]) => seesValues() || ["", "children", "history", "usage"].includes(name));
   const choices = tabs.map(([name, label]) => /** @type {[string, string]} */ ([name, label]));
   const values = cached(() => loadInstance(id, false));
   let lastState = "";

@@ -1,5 +1,5 @@
 // The buttons and dialogs that change one instance.
-import { get, getPage, hasLeader, newKey, path, post, remove } from "../lib/api.js";
+import { get, getPage, hasLeader, newKey, path, post, remove, seesValues } from "../lib/api.js";
 import { h, replace } from "../lib/dom.js";
 import { isFunction, parseType } from "../lib/flow.js";
 import { shorten } from "../lib/format.js";
@@ -30,9 +30,10 @@ const EXPLAIN_WAIT_MS = 2000;
  */
 export async function explain(id) {
   const late = new Promise((resolve) => setTimeout(resolve, EXPLAIN_WAIT_MS));
-  const response = hasLeader()
-    ? await Promise.race([get(path`instances/${id}/waiting`).catch(() => {}), late])
-    : undefined;
+  const response =
+    hasLeader() && seesValues()
+      ? await Promise.race([get(path`instances/${id}/waiting`).catch(() => {}), late])
+      : undefined;
   return {
     reasons: new Map(response?.calls.map((/** @type {Row} */ call) => [call.ref, call])),
     retriable: response && response.no_retry === undefined,

@@ -11,7 +11,7 @@ import { argumentValues, CALL_STATE } from "./instance_timeline.js";
 const GROUPS_SHOWN = 5;
 /** Steps with the same process, state and error are one row, which has the columns of the first of them. */
 const GROUPS = `SELECT min(ref) AS ref, process, ${CALL_STATE} AS now, error, count(*) AS calls,
-    iif(length(args) > 10000, 'null', args) AS args
+    iif(length(args) <= 10000, args, 'null') AS args
   FROM pi_call AS c WHERE instance = ?1 AND kind IN ('process', 'run') AND now IN (SELECT value FROM json_each(?2))
   GROUP BY process, now, error ORDER BY 1 LIMIT ${GROUPS_SHOWN + 1}`;
 

@@ -1,5 +1,5 @@
 // The build of an instance: its moves, and whether the instance is stranded there.
-import { getPage, hasLeader, optional, post, sql } from "../lib/api.js";
+import { getPage, hasLeader, optional, post, seesValues, sql } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { shorten } from "../lib/format.js";
 import { href } from "../lib/view.js";
@@ -29,7 +29,7 @@ export async function addBuilds(instances) {
   const ids = instances.filter(({ build, finished_ms }) => build && finished_ms === null).map(({ id }) => id);
   const rows = (ids.length > 0 && (await optional(sql(BUILDS_OF_INSTANCES, JSON.stringify(ids))))) || [];
   const range = { waiting: "secret_missing", brief: true, after: Math.max(...ids) + 1, limit: 1000 };
-  const mayLackSecret = hasLeader() && rows.some(({ activity }) => activity === "waking");
+  const mayLackSecret = hasLeader() && seesValues() && rows.some(({ activity }) => activity === "waking");
   const lacking = mayLackSecret ? await optional(getPage("instances", range)) : undefined;
   for (const { id, state, activity, obstacle } of rows) {
     const stranded =
@@ -50,7 +50,7 @@ export async function loadInstances(query) {
 /** The last moves, oldest first. @param {Row} instance @returns {Promise<Row[]>} */
 export async function loadMoves({ id, build }) {
   const query = { kind: "moved", reverse: true, limit: MOVES_SHOWN };
-  return build ? (await getPage(`instances/${id}/history`, query)).items.reverse() : [];
+  return build && seesValues() ? (await getPage(`instances/${id}/history`, query)).items.reverse() : [];
 }
 
 /** @param {string} build JOB@NUMBER. */

@@ -1,5 +1,5 @@
 // The panel for one call of an instance: its values, attempts and log.
-import { ApiError, cached, getPage, optional } from "../lib/api.js";
+import { ApiError, cached, getPage, optional, seesValues } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { capitalize, duration, elapsed, relative, timestamp, withoutColors } from "../lib/format.js";
 import { href } from "../lib/view.js";
@@ -47,7 +47,7 @@ async function load(id, ref, details) {
   Object.assign(call, { args, result });
   return {
     call,
-    failures: events.filter(({ kind }) => FAILURES.includes(kind)),
+    failures: events.filter(({ kind }) => seesValues() && FAILURES.includes(kind)),
     job: event("job")?.job,
     child: event("child")?.instance,
     purpose: event("call")?.purpose,
@@ -124,7 +124,7 @@ function render(view, { call, failures, job, child, purpose, reason }) {
     ),
     args !== "null" && kind !== "sleep" && part(kind === "signal" ? "Key" : "Arguments", codeBlock(args, "json")),
     traceback && part("Traceback", codeBlock(traceback, "text")),
-    (result !== "null" || state === "done") &&
+    (result !== "null" || (state === "done" && seesValues())) &&
       kind !== "sleep" &&
       !traceback &&
       part(state === "failed" ? "Failure" : "Result", codeBlock(result, "json")),
@@ -148,7 +148,7 @@ export function callPanel(view, id, ref) {
     once(
       view,
       () => optional(loadCall(id, ref, true)),
-      (call) => call && hasAttempts(call) && !call.reused_from && part("Log", stepLogs(view, id, ref)),
+      (call) => call && seesValues() && hasAttempts(call) && !call.reused_from && part("Log", stepLogs(view, id, ref)),
     ),
   );
 }

@@ -1,5 +1,5 @@
 // The list of workflow instances, with filters.
-import { consistency, getAll, getPage, getRow, optional } from "../lib/api.js";
+import { consistency, getAll, getPage, getRow, optional, seesValues } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { capitalize, elapsed, errorSummary, shorten } from "../lib/format.js";
 import { entriesOf, withFileNames } from "../lib/json.js";
@@ -46,6 +46,7 @@ const PERIODS = [
 
 /** @param {Row} instance */
 function summary({ args, error }) {
+  if (!seesValues()) return ui.muted("–");
   if (error) return h("span", { class: "muted", title: errorSummary(error, 1000) }, errorSummary(error));
   if (args === "null") return ui.muted("Too long to show");
   const text = entriesOf(args).map(([name, value]) => `${name}: ${withFileNames(value)}`);
@@ -136,12 +137,14 @@ export function instancesPage(view) {
     h(
       "div",
       { class: "toolbar" },
-      ui.searchBox(view, "key", "Part of a key, or number", ["after"]),
-      ui.searchBox(view, "argument", "Argument: value or name=value", ["after"]),
-      ui.searchBox(view, "label", "Label: name=value", ["after"]),
-      ui.searchBox(view, "error", "Text of the error", ["after"]),
+      ui.searchBox(view, "key", seesValues() ? "Part of a key, or number" : "Number", ["after"]),
+      seesValues() && [
+        ui.searchBox(view, "argument", "Argument: value or name=value", ["after"]),
+        ui.searchBox(view, "label", "Label: name=value", ["after"]),
+        ui.searchBox(view, "error", "Text of the error", ["after"]),
+      ],
       processBox(view),
-      ui.selectBox(view, "waiting", "Reason for waiting", REASONS, ["after"]),
+      seesValues() && ui.selectBox(view, "waiting", "Reason for waiting", REASONS, ["after"]),
       ui.selectBox(view, "within", "Started", PERIODS, ["after"]),
       addressed(view, () => [
         removable("queue", "Queue "),

@@ -1,5 +1,5 @@
 // One job: its rollout, tasks and their logs, or the runs of a schedule, and the actions that change it.
-import { get, getRow, hasLeader, optional, path, post, sql } from "../lib/api.js";
+import { get, getRow, hasLeader, optional, path, post, seesValues, sql } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { settingsOf } from "../lib/flow.js";
 import { capitalize, count, elapsed, plural, timestamp, withoutColors } from "../lib/format.js";
@@ -44,7 +44,7 @@ async function load(id) {
       : undefined,
     active && job.type === "periodic" ? loadSchedule(job) : undefined,
     short && hasLeader() ? optional(get(`jobs/${id}/explain`)) : undefined,
-    loadBuilds(job),
+    seesValues() ? loadBuilds(job) : [],
     job.problem ? sql(PROBLEM, job.problem, job.name) : [],
     isSteerable(job) ? optional(sql(PAUSE, id)) : undefined,
   ]);
@@ -217,12 +217,12 @@ function summary(view, data) {
   const usage = ui.linkButton("Show usage", "gauge", href(["usage"], { job: name }));
   const settings = settingsOf(job.source ?? "");
   /** @type {[string, string]} */
-  const list = periodic ? ["Schedules", href(["schedules"])] : ["Jobs", href(["jobs"])];
+  const list = periodic && seesValues() ? ["Schedules", href(["schedules"])] : ["Jobs", href(["jobs"])];
   return [
     ui.pageHeader(`${job.label ?? name} #${id}`, {
       parent: list,
       beside: ui.badge(paused ? "paused" : (job.health ?? state)),
-      actions: [
+      actions: seesValues() && [
         usage,
         ui.linkButton("Logs", "search", href(["logs"], { job: parent || job.label ? id : name })),
         actions(view, data),
@@ -234,7 +234,10 @@ function summary(view, data) {
       ["Type", capitalize(type)],
       ["Priority", job.priority],
       ["Verdict", job.verdict && capitalize(job.verdict)],
-      ["Schedule", periodic && [h("code", {}, settings.get("schedule")), ` ${settings.get("timezone") ?? "UTC"}`]],
+      [
+        "Schedule",
+        periodic && seesValues() && [h("code", {}, settings.get("schedule")), ` ${settings.get("timezone") ?? "UTC"}`],
+      ],
       ["Next run", job.next_ms !== null && finished_ms === null && !schedule?.paused && ui.time(job.next_ms)],
       ["Queued runs", schedule?.queued > 0 && count(schedule?.queued)],
       ["Run of", type !== "build" && parent !== null && ui.link(href(["jobs", parent]), `schedule #${parent}`)],
@@ -279,7 +282,7 @@ function tab(view, { id, type }) {
       ],
       10_000,
     );
-  if (view.get("tab") === "builds") return builds(view, id);
+  if (view.get("tab") === "builds" && seesValues()) return builds(view, id);
   if (type !== "periodic") return tasks(view, id);
   if (view.get("tab") === "skipped") return skippedTimes(view, id);
   return live(
@@ -300,9 +303,9 @@ export function jobPage(view, id) {
     (job) => {
       /** @type {[string, string][]} */
       const tabs = [["", job.type === "periodic" ? "Runs" : "Tasks"]];
-      if (!job.label) tabs.push(["definition", "Definition"]);
+      if (!job.label && seesValues()) tabs.push(["definition", "Definition"]);
       if (job.type === "periodic") tabs.splice(1, 0, ["skipped", "Skipped times"]);
-      if (job.type === "worker") tabs.splice(1, 0, ["builds", "Builds"]);
+      if (job.type === "worker" && seesValues()) tabs.splice(1, 0, ["builds", "Builds"]);
       return [
         live(
           view,
@@ -320,7 +323,7 @@ export function jobPage(view, id) {
         dependent(
           view,
           ["build"],
-          (child) => child.number("build") > 0 && buildPanel(child, job.id, child.number("build")),
+          (child) => child.number("build") > 0 && seesValues() && buildPanel(child, job.id, child.number("build")),
         ),
       ];
     },

@@ -1,5 +1,5 @@
 // The tasks of a job, and the panel that follows the output of one of them.
-import { consistency, getAll, getPage, getRow } from "../lib/api.js";
+import { consistency, getAll, getPage, getRow, seesValues } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { bytes, duration, elapsed, errorSummary } from "../lib/format.js";
 import { href } from "../lib/view.js";
@@ -196,12 +196,16 @@ export function taskPanel(view, job, id) {
     view,
     "task",
     live(view, loadTask, render, 1000),
-    addressed(view, () =>
-      ui.choiceLinks(view, "segments", "stream", [
-        ["", "stdout"],
-        ["stderr", "stderr"],
-      ]),
-    ),
-    dependent(view, ["stream"], (child) => taskLog(child, id, child.get("stream") === "stderr" ? "stderr" : "stdout")),
+    seesValues() &&
+      addressed(view, () =>
+        ui.choiceLinks(view, "segments", "stream", [
+          ["", "stdout"],
+          ["stderr", "stderr"],
+        ]),
+      ),
+    seesValues() &&
+      dependent(view, ["stream"], (child) =>
+        taskLog(child, id, child.get("stream") === "stderr" ? "stderr" : "stdout"),
+      ),
   );
 }

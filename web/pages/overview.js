@@ -1,5 +1,5 @@
 // The overview: the state of the cluster, its capacity, the rate of work, and what needs attention.
-import { consistency, getAll, getStatus, now, sql } from "../lib/api.js";
+import { consistency, getAll, getStatus, now, seesValues, sql } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { bytes, count, duration, plural, sum } from "../lib/format.js";
 import { href } from "../lib/view.js";
@@ -160,7 +160,7 @@ export function overviewPage(view) {
   const load = () => Promise.all([loadCluster(), loadActivity(view, false), sql(PROBLEMS)]);
   return [
     pageHeader("Overview", { actions: changeLink("Start workflow", href(["start"]), "primary") }),
-    recentKills(view),
+    ...(seesValues() ? [recentKills(view)] : []),
     live(view, load, ([cluster, rate, problems]) => [
       tiles(cluster),
       problems.length > 0

@@ -110,7 +110,7 @@ const struct route access_routes[] = {
 	 .request = BODY(CREATE_TOKEN), .response = "{name:string,role:" ROLE_SHAPE ",token:string,unconfirmed:[string]}",
 	 .parameters = PARAMETERS(
 		MEMBER("name", AS_TEXT, "The name of the token", .field = "name", .required = true),
-		MEMBER("role", AS_TEXT, "read, work, write, admin, app or submit", .required = true, .shape = ROLE_SHAPE),
+		MEMBER("role", AS_TEXT, "view, read, work, write, admin, app or submit", .required = true, .shape = ROLE_SHAPE),
 		MEMBER("workflows", AS_TEXT, "For app and work: the names that it is limited to, such as Checkout,Cart*",
 		       .field = "workflows"),
 		MEMBER("keys", AS_TEXT, "For app: the prefix of the keys, locks and queues that it may use", .field = "keys"),
@@ -124,7 +124,7 @@ const struct route access_routes[] = {
 	 handle_native, .request = BODY(REVOKE_TOKEN), .response = "{unconfirmed:[string]}",
 	 .parameters = PARAMETERS(PATH("name", AS_TEXT, "The name of the token", .field = "name"))},
 	{"GET", "/v1/audit", "listAudit", "List administrative and definition changes, oldest first", list_audit,
-	 .request = BODY(QUERY),
+	 .request = BODY(QUERY), .permission = PERMISSION_READ,
 	 .response = LIST_OF("AuditRecord{id:integer,time_ms:integer,token:string,action:string,object:string}"),
 	 .parameters = PARAMETERS(QUERY("token", AS_TEXT, "Only changes made with this token"), PAGE(AS_NUMBER))},
 	{.method = NULL},

@@ -97,7 +97,7 @@ static void verify_backups(struct exchange *exchange)
 /* clang-format off */
 const struct route backup_routes[] = {
 	{"GET", "/v1/backups", "listBackups", "List the backups in the repository as of the last run, newest first", list_backups,
-	 .request = BODY(QUERY), .parameters = PARAMETERS(PAGE(AS_NUMBER)),
+	 .request = BODY(QUERY), .permission = PERMISSION_READ, .parameters = PARAMETERS(PAGE(AS_NUMBER)),
 	 .response = LIST_OF("Backup{position:integer,id:string,time_ms:integer,state:(complete|incomplete),volumes:integer,"
 	                     "possibly_inconsistent:integer}")},
 	{"POST", "/v1/backups", "takeBackup", "Start a backup", take_backup, .request = BODY(DISPATCH_JOB),
@@ -105,11 +105,11 @@ const struct route backup_routes[] = {
 	{"POST", "/v1/backups/verify", "verifyBackups", "Start a verification of the whole repository", verify_backups,
 	 .request = BODY(DISPATCH_JOB), .response = "{job:integer}"},
 	{"GET", "/v1/backups/status", "getBackupStatus", "Show the schedule, the last run and the last verification", get_status,
-	 .request = BODY(QUERY), .parameters = PARAMETERS(CONSISTENCY),
+	 .request = BODY(QUERY), .permission = PERMISSION_READ, .parameters = PARAMETERS(CONSISTENCY),
 	 .response = "{job:integer?,next_ms:integer?,paused:integer,current_run:integer?,last_run:integer?,"
 	             "last_state:(completed|failed)?,last_error:string?,last_ms:integer?,verified_ms:integer?,damage:string?}"},
 	{"GET", "/v1/backups/volumes", "listBackupMethods", "Show how a backup would save each volume now", list_plans,
-	 .request = BODY(QUERY), .parameters = PARAMETERS(CONSISTENCY),
+	 .request = BODY(QUERY), .permission = PERMISSION_READ, .parameters = PARAMETERS(CONSISTENCY),
 	 .response = "{items:[{job:string,name:string,task:integer,node:string,method:(stop|command|live|skip|none),"
 	             "warning?:string}]}"},
 	{.method = NULL},

@@ -237,7 +237,8 @@ static void get_events(struct exchange *exchange)
 /* clang-format off */
 const struct route chunk_routes[] = {
 	{"GET", "/v1/instances/{id}/streams", "listStreams", "List the streams of an instance", get_streams,
-	 .request = BODY(QUERY), .response = STREAM_LIST, .parameters = PARAMETERS(INSTANCE, AFTER_STREAM, CONSISTENCY)},
+	 .request = BODY(QUERY), .permission = PERMISSION_READ,
+	 .response = STREAM_LIST, .parameters = PARAMETERS(INSTANCE, AFTER_STREAM, CONSISTENCY)},
 	{"GET", "/v1/instances/{id}/streams/{name}", "followChunks", "Follow a stream as Server-Sent Events", get_events,
 	 .request = BODY(READ_CHUNKS), .response = "text/event-stream",
 	 .parameters = PARAMETERS(INSTANCE, STREAM_NAME, AFTER_CHUNK, SUCCESSFUL, LAST_CHUNK)},

@@ -137,7 +137,7 @@ static void get_published(struct exchange *exchange)
 /* clang-format off */
 const struct route code_routes[] = {
 	{"GET", "/v1/instances/{id}/published", "listPublished", "List the latest values that an instance has published",
-	 get_published, .request = BODY(QUERY), .response = PUBLISHED_LIST,
+	 get_published, .request = BODY(QUERY), .permission = PERMISSION_READ, .response = PUBLISHED_LIST,
 	 .parameters = PARAMETERS(INSTANCE, QUERY("after", AS_TEXT, "The `next` of the previous page"), CONSISTENCY)},
 	{"POST", "/v1/instances/{id}/move", "moveInstance", "Try to move an instance to the current build of its worker job",
 	 handle_native, .request = BODY(MOVE_INSTANCE),

@@ -154,9 +154,10 @@ static void get_prometheus(struct exchange *exchange)
 /* clang-format off */
 const struct route discovery_routes[] = {
 	{"GET", "/v1/discovery/traefik", "discoverRoutes", "List the routes of jobs for Traefik's HTTP provider", get_traefik,
-	 .request = BODY(QUERY), .parameters = PARAMETERS(CONSISTENCY), .response = "{http?:any}"},
+	 .request = BODY(QUERY), .permission = PERMISSION_READ,
+	 .parameters = PARAMETERS(CONSISTENCY), .response = "{http?:any}"},
 	{"GET", "/v1/discovery/prometheus", "discoverTargets", "List the tasks that have metrics for Prometheus's http_sd",
-	 get_prometheus, .request = BODY(QUERY), .parameters = PARAMETERS(CONSISTENCY),
+	 get_prometheus, .request = BODY(QUERY), .permission = PERMISSION_READ, .parameters = PARAMETERS(CONSISTENCY),
 	 .response = "[{targets:[string],labels:any}]"},
 	{.method = NULL},
 };

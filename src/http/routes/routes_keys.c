@@ -299,7 +299,7 @@ const struct route key_routes[] = {
 	 .parameters = PARAMETERS(
 		MEMBER("ttl", AS_DURATION, "How long it lasts without renewal", .field = "ttl_ms", .required = true),
 		MEMBER("owner", AS_TEXT, "A description of its holder", .field = "owner"))},
-	{"GET", "/v1/leases", "listLeases", "List leases", list_leases, .request = BODY(QUERY),
+	{"GET", "/v1/leases", "listLeases", "List leases", list_leases, .request = BODY(QUERY), .permission = PERMISSION_READ,
 	 .response = LIST_OF("{id:integer,ttl_ms:integer,owner:string,granted_ms:integer,state:(held|ending)}"),
 	 .parameters = PARAMETERS(PAGE(AS_NUMBER))},
 	{"POST", "/v1/leases/{id}/renew", "renewLease", "Renew a lease", send_lease,

@@ -176,9 +176,11 @@ static void revert(struct exchange *exchange)
 /* clang-format off */
 const struct route project_routes[] = {
 	{"GET", "/v1/projects", "listProjects", "List the projects that have services or definitions", list_projects,
-	 .request = BODY(QUERY), .response = LIST_OF(PROJECT_SHAPE), .parameters = PARAMETERS(PAGE(AS_TEXT))},
+	 .request = BODY(QUERY), .permission = PERMISSION_READ,
+	 .response = LIST_OF(PROJECT_SHAPE), .parameters = PARAMETERS(PAGE(AS_TEXT))},
 	{"GET", "/v1/projects/{name}", "getProject", "Show a project with its services and revisions", get_project,
-	 .request = BODY(QUERY), .response = PROJECT_SHAPE, .parameters = PARAMETERS(NAME, CONSISTENCY)},
+	 .request = BODY(QUERY), .permission = PERMISSION_READ,
+	 .response = PROJECT_SHAPE, .parameters = PARAMETERS(NAME, CONSISTENCY)},
 	{"POST", "/v1/projects/{name}/up", "upProject",
 	 "Start or update services; the body is a .flow file, or a JSON object with files, attachments and secrets", up,
 	 .request = BODY(APPLY_PROJECT), .body = "text/plain", .response = CHANGE_SHAPE,

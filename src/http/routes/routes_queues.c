@@ -81,7 +81,8 @@ static void list_workload(struct exchange *exchange)
 /* clang-format off */
 const struct route queue_routes[] = {
 	{"GET", "/v1/queue-limits", "listQueueLimits", "List the limits of queues", list_limits,
-	 .request = BODY(QUERY), .response = LIST_OF("QueueLimit{pattern:string,concurrency:integer}"),
+	 .request = BODY(QUERY), .permission = PERMISSION_READ,
+	 .response = LIST_OF("QueueLimit{pattern:string,concurrency:integer}"),
 	 .parameters = PARAMETERS(PAGE(AS_TEXT))},
 	{"PUT", "/v1/queue-limits/{pattern*}", "setQueueLimit", "Let a queue, or each queue with a prefix, run several instances",
 	 set_limit, .request = BODY(SET_QUEUE_LIMIT),

@@ -147,7 +147,7 @@ const struct route request_routes[] = {
 	 .parameters = PARAMETERS(INSTANCE, PATH("name", AS_TEXT, "The name of the request", .field = "name"),
 		QUERY("key", AS_TEXT, "The key of its signal, as JSON", .field = "key"), WAIT, ENVELOPE("`value` and `types`"))},
 	{"GET", "/v1/instances/{id}/requests", "listRequests", "List the requests of an instance and their replies",
-	 get_requests, .request = BODY(QUERY),
+	 get_requests, .request = BODY(QUERY), .permission = PERMISSION_READ,
 	 .response = LIST_OF("WorkflowRequest{id:integer,instance:integer,name:string,state:" REQUEST_STATE_SHAPE
 	                     ",received:boolean,value:any,error:" REQUEST_ERROR_SHAPE "?,created_ms:integer,finished_ms:integer?}"),
 	 .parameters = PARAMETERS(INSTANCE,

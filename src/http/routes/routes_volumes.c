@@ -279,7 +279,7 @@ static void upload_import(struct exchange *exchange)
 	QUERY("task", AS_NUMBER, "The number of the task; default 0", .field = "task")
 
 const struct route volume_routes[] = {
-	{"GET", "/v1/volumes", "listVolumes", "List volumes", list_volumes, .request = BODY(QUERY),
+	{"GET", "/v1/volumes", "listVolumes", "List volumes", list_volumes, .request = BODY(QUERY), .permission = PERMISSION_READ,
 	 .parameters = PARAMETERS(QUERY("job", AS_TEXT, "Only those of the job with this name"), PAGE(AS_NUMBER)),
 	 .response = LIST_OF("Volume{position:integer,job:string,name:string,task:integer,node:string,"
 	                     "created:integer,node_id:integer?,in_use:integer}")},

@@ -18,7 +18,7 @@
 	"verdict?:Verdict(waiting|starting|ready|failed)?,verdict_cause?:string?,verdict_reason?:string?"
 #define ROLLOUT_STATE_SHAPE "RolloutState(running|paused|completed|failed|reverting|reverted)"
 #define DEFINITION_KIND_SHAPE "DefinitionKind(process|workflow|job)"
-#define ROLE_SHAPE "Role(read|work|write|admin|app|submit)"
+#define ROLE_SHAPE "Role(read|work|write|admin|app|submit|view)"
 #define NODE_ROLE_SHAPE "NodeRole(server|agent)"
 #define NODE_STATE_SHAPE "NodeState(primary|secondary|inactive)"
 #define DIAGNOSTIC_SHAPE "Diagnostic{path:string,line:integer,column:integer,severity:(error|warning),message:string}"

@@ -39,6 +39,8 @@ bool scope_check(const struct request *request);  /* on every node that a scoped
 bool scope_admits(const struct request *request); /* before the handler of any request */
 
 /* person.c */
+/* Returns false for the role `view` and for personal tokens, which get only public columns and fixed reasons. */
+bool request_sees_values(const struct request *request);
 const char *request_person(const struct request *request); /* Returns the Unix user of a personal token, or NULL. */
 /* These are scope_check and scope_admits for a personal token. */
 bool person_check(const struct request *request);

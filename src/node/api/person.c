@@ -17,6 +17,12 @@ const char *request_person(const struct request *request)
 	return caller != NULL && caller->role == TOKEN_ROLE_SUBMIT ? caller->user : NULL;
 }
 
+bool request_sees_values(const struct request *request)
+{
+	const Clusterd__Wire__Caller *caller = request->message->caller;
+	return caller == NULL || (caller->role != TOKEN_ROLE_SUBMIT && caller->role != TOKEN_ROLE_VIEW);
+}
+
 static bool check(const struct request *request, struct person_claim *ret_claim)
 {
 	struct error error;
@@ -33,7 +39,8 @@ bool person_check(const struct request *request)
 
 static bool is_own(const struct request *request, const struct job *job)
 {
-	return job != NULL && job_is_personal(job) && slice_is(job->definition->job->owner, request_person(request));
+	const char *person = request_person(request);
+	return person != NULL && job != NULL && job_is_personal(job) && slice_is(job->definition->job->owner, person);
 }
 
 static bool owns_job(const struct request *request, uint64_t id)
@@ -85,8 +92,8 @@ bool person_admits(const struct request *request)
 
 /* --- why other people's work waits --- */
 
-/* The whole explanation can quote a job's definition, or name its secrets, keys and paths. So a person gets only a
- * fixed text for the kind of reason. `explanation` is from plan_explain. */
+/* The whole explanation can quote a job's definition, or name its secrets, keys and paths. So a person, like the
+ * role `view`, gets only a fixed text for the kind of reason. `explanation` is from plan_explain. */
 static const char *public_reason(struct slice explanation)
 {
 	static const char *const texts[][2] = {

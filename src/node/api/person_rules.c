@@ -3,7 +3,6 @@
 #include "node/api/person_rules.h"
 
 #include "base/json.h"
-#include "queries/person_statements.h"
 #include "wire/actions.h"
 #include "wire/request.h"
 
@@ -30,18 +29,6 @@ static int claim_job_in_text(const Clusterd__Wire__Request *message, const char 
 	return claim_job((uint64_t)id, ret_claim);
 }
 
-static int check_query(const Clusterd__Wire__Request *message, struct person_claim *ret_claim, struct error *error)
-{
-	const Clusterd__Wire__Query *body = message->query;
-	enum person_statement kind = person_statement_of(body->sql);
-	/* With a type, the statement could see another id than the one that is checked. */
-	if (kind == PERSON_STATEMENT_UNKNOWN || body->parameter_types[0] != '\0')
-		return deny(message, "SQL and the commands that need it", error);
-	if (kind == PERSON_STATEMENT_PUBLIC)
-		return 0;
-	return claim_job_in_text(message, body->n_parameters > 0 ? body->parameters[0] : "", ret_claim, error);
-}
-
 static bool steers_batch_job(const Clusterd__Wire__ControlSchedule *body)
 {
 	return body->action == SCHEDULE_ON_WIRE(PAUSE) || body->action == SCHEDULE_ON_WIRE(RESUME) ||
@@ -59,6 +46,7 @@ int person_check_request(const Clusterd__Wire__Request *message, struct person_c
 	case BODY(CLOSE_SESSION):
 	case BODY(KEEP_SESSION):
 	case BODY(STATUS):
+	case BODY(QUERY):       /* Its handler hides the private columns of other people's work. */
 	case BODY(SUBMIT_JOB):  /* Its handler makes the token's user the owner. */
 	case BODY(EXPLAIN_JOB): /* The handlers of these two give only the kind of reason for other people's work. */
 	case BODY(EXPLAIN_WORKLOAD):
@@ -71,8 +59,6 @@ int person_check_request(const Clusterd__Wire__Request *message, struct person_c
 		return 0;
 	case BODY(MEMBERS):
 		return message->members->backups ? deny(message, "backups", error) : 0;
-	case BODY(QUERY):
-		return check_query(message, ret_claim, error);
 	case BODY(AWAIT_JOB):
 		return claim_job(message->await_job->job, ret_claim);
 	case BODY(READ_JOB_INPUT):

@@ -504,7 +504,7 @@ void request_create_token(const struct request *request)
 	} else if (body->identity.len != TOKEN_IDENTITY_SIZE || body->key.len != TOKEN_KEY_SIZE) {
 		request_refuse(request, ERR_INVALID, "a token needs an identity of %d bytes and a key of %d",
 		               TOKEN_IDENTITY_SIZE, TOKEN_KEY_SIZE);
-	} else {
+	} else if (role != TOKEN_ROLE_VIEW || request_supported(request, FEATURE_VIEW_ROLE, "the role view")) {
 		envelope_seal(node->secret, PURPOSE, slice_of(body->name), (uint64_t)node_time(node),
 		              to_slice(body->key), &envelope);
 		command.token->name = bytes_of(body->name);

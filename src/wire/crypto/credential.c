@@ -10,23 +10,23 @@
 
 #define ROLE(name) (1u << TOKEN_ROLE_##name)
 
-static const char *const role_names[] = {"none", "read", "work", "write", "admin",
-                                         "task", "app",  "work", "none",  "submit"};
+static const char *const role_names[] = {"none", "read", "work", "write",  "admin", "task",
+                                         "app",  "work", "none", "submit", "view"};
 
 const char *token_role_name(enum token_role role)
 {
-	return role_names[(unsigned)role <= TOKEN_ROLE_SUBMIT ? role : TOKEN_ROLE_NONE];
+	return role_names[(unsigned)role <= TOKEN_ROLE_VIEW ? role : TOKEN_ROLE_NONE];
 }
 
 enum token_role token_role_parse(struct slice name)
 {
-	for (enum token_role role = TOKEN_ROLE_READ; role <= TOKEN_ROLE_ADMIN; role++) {
-		if (slice_is(name, role_names[role]))
+	static const unsigned choices = ROLE(VIEW) | ROLE(READ) | ROLE(WORK) | ROLE(WRITE) | ROLE(ADMIN) | ROLE(APP) |
+	                                ROLE(SUBMIT);
+	for (enum token_role role = TOKEN_ROLE_READ; role <= TOKEN_ROLE_VIEW; role++) {
+		if ((choices & 1u << role) != 0 && slice_is(name, role_names[role]))
 			return role;
 	}
-	if (slice_is(name, role_names[TOKEN_ROLE_SUBMIT]))
-		return TOKEN_ROLE_SUBMIT;
-	return slice_is(name, role_names[TOKEN_ROLE_APP]) ? TOKEN_ROLE_APP : TOKEN_ROLE_NONE;
+	return TOKEN_ROLE_NONE;
 }
 
 const char *token_role_wire_name(enum token_role role)
@@ -37,9 +37,9 @@ const char *token_role_wire_name(enum token_role role)
 static int check_scope(enum token_role role, struct slice workflows, struct slice keys, struct error *error)
 {
 	if (role == TOKEN_ROLE_NONE)
-		return error_set(
-			error, ERR_INVALID,
-			"the role must be read, work, write or admin, or app with a scope, or submit with a user");
+		return error_set(error, ERR_INVALID,
+		                 "the role must be view, read, work, write or admin, or app with a scope, or submit "
+		                 "with a user");
 	if (keys.size != 0 && role != TOKEN_ROLE_APP)
 		return error_set(error, ERR_INVALID, "only the role app can be limited to keys");
 	if (workflows.size != 0 && !token_role_is_scoped(role))
@@ -105,7 +105,9 @@ int token_scope_check_name(const struct credential *credential, struct slice nam
 bool token_role_allows(enum token_role role, enum request_permission permission)
 {
 	static const unsigned roles[] = {
-		[PERMISSION_ANY] = ROLE(READ) | ROLE(WORK) | ROLE(WRITE) | ROLE(ADMIN) | ROLE(TASK),
+		[PERMISSION_ANY] = ROLE(VIEW) | ROLE(READ) | ROLE(WORK) | ROLE(WRITE) | ROLE(ADMIN) | ROLE(TASK),
+		[PERMISSION_VIEW_OR_WORK] = ROLE(VIEW) | ROLE(READ) | ROLE(WORK) | ROLE(WRITE) | ROLE(ADMIN),
+		[PERMISSION_VIEW] = ROLE(VIEW) | ROLE(READ) | ROLE(WRITE) | ROLE(ADMIN),
 		[PERMISSION_READ_OR_WORK] = ROLE(READ) | ROLE(WORK) | ROLE(WRITE) | ROLE(ADMIN),
 		[PERMISSION_READ] = ROLE(READ) | ROLE(WRITE) | ROLE(ADMIN),
 		[PERMISSION_WORK] = ROLE(WORK) | ROLE(WRITE) | ROLE(ADMIN),
@@ -113,14 +115,16 @@ bool token_role_allows(enum token_role role, enum request_permission permission)
 		[PERMISSION_ADMIN] = ROLE(ADMIN),
 		[PERMISSION_NODE] = 0,
 	};
-	return (unsigned)role <= TOKEN_ROLE_TASK && (roles[permission] & 1u << role) != 0;
+	return (unsigned)role <= TOKEN_ROLE_VIEW && (roles[permission] & 1u << role) != 0;
 }
 
 int token_role_check(const char *name, enum token_role role, enum request_permission permission, const char *what,
                      struct error *error)
 {
 	static const char *const needed[] = {
-		[PERMISSION_ANY] = "read, work, write or admin",
+		[PERMISSION_ANY] = "view, read, work, write or admin",
+		[PERMISSION_VIEW_OR_WORK] = "view, read, work, write or admin",
+		[PERMISSION_VIEW] = "view, read, write or admin",
 		[PERMISSION_READ_OR_WORK] = "read, work, write or admin",
 		[PERMISSION_READ] = "read, write or admin",
 		[PERMISSION_WORK] = "work, write or admin",

@@ -36,12 +36,15 @@ enum token_role {
 	TOKEN_ROLE_SCOPED_WORK = 7,
 	TOKEN_ROLE_LINK = 8,   /* of a request made with a link; node/api/link_rules.c lists what it may do */
 	TOKEN_ROLE_SUBMIT = 9, /* This makes a personal token. node/api/person_rules.c lists what it may do. */
+	TOKEN_ROLE_VIEW = 10,  /* It sees names and states, but no values. catalog/table_list.h lists what is public. */
 };
 
 /* What a request or an HTTP route requires. */
 enum request_permission {
 	PERMISSION_NONE,         /* no permission was chosen: it is refused to everyone, and a test fails */
 	PERMISSION_ANY,          /* every credential */
+	PERMISSION_VIEW_OR_WORK, /* view, read, work, write or admin */
+	PERMISSION_VIEW,         /* view, read, write or admin */
 	PERMISSION_READ_OR_WORK, /* read, work, write or admin */
 	PERMISSION_READ,         /* read, write or admin */
 	PERMISSION_WORK,         /* work, write or admin */

@@ -131,16 +131,16 @@ until_true "her other job fails" state_is "$failed" failed
 read -r allocation node <<<"$(value "SELECT id, node FROM allocation WHERE job = $sleeper")"
 for via in a c; do
 	same "through $via, only harmless requests are open" "$(run bob as_person requests "$sleeper" "$allocation" "$node" | sort | xargs)" \
-		"continue_exec explain_job explain_workload members status submit_job"
+		"continue_exec explain_job explain_workload members query status submit_job"
 done
 for command in "job stop $sleeper" "job pause $sleeper" "job resume $sleeper" "job priority $sleeper 1" "job wait $sleeper" \
 	"job requeue $sleeper" "job requeue $sleeper --task 0" "job stop $sleeper --task 0" \
-	"job retry $failed" "job history $failed" "job logs $sleeper" "job signal $sleeper KILL" "exec $sleeper true" \
+	"job retry $failed" "job logs $sleeper" "job signal $sleeper KILL" "exec $sleeper true" \
 	"allocation exec $allocation true" "allocation logs $allocation" "job stop needy" "job stop --all --owner alice" "kv get k"; do
 	# shellcheck disable=SC2086 # The command has several words.
 	denied "bob cannot run $command" bob $command
 done
-denied "bob has no SQL" bob sql "SELECT error FROM job"
+same "bob's SQL has no error of alice" "$(as bob sql -o jsonl "SELECT state, error FROM job WHERE id = $failed")" '{"state":"failed","error":null}'
 has "alice's label means nothing to bob" "$(as bob job stop train)" "no job named"
 for route in jobs "jobs/$failed" workload status tokens; do
 	same "the route $route is closed" "$(curl -so /dev/null -w '%{http_code}' -H "Authorization: Bearer ${token[bob]}" \

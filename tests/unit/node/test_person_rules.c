@@ -7,8 +7,6 @@
 
 /* cmocka needs the headers above. */
 #include "node/api/person_rules.h"
-#include "queries/health.h"
-#include "queries/people.h"
 #include "queries/request_builder.h"
 #include "wire/actions.h"
 #include "wire/crypto/credential.h"
@@ -37,21 +35,6 @@ static void a_job_is_named_by_its_id(void **state)
 	assert_int_equal(decide(REQUEST(start_job, StartJob, .job = unconst("7"))), DENIED);
 	assert_int_equal(decide(REQUEST(start_job, StartJob, .job = unconst("7"), .retry = true, .latest = true)),
 	                 DENIED);
-}
-
-static void private_statements_need_the_job(void **state)
-{
-	(void)state;
-	Clusterd__Wire__Request *typed = SQL(JOB_HISTORY, "7");
-	typed->query->parameter_types = unconst("r");
-	assert_int_equal(decide(SQL(USER_OF_JOB, "7")), PUBLIC);
-	assert_int_equal(decide(SQL(JOB_HISTORY, "7")), 7);
-	assert_int_equal(decide(SQL(JOB_HISTORY, "7e1")), DENIED);
-	assert_int_equal(decide(SQL(JOB_HISTORY)), DENIED);
-	assert_int_equal(decide(typed), DENIED);
-	assert_int_equal(decide(SQL(USER_OF_JOB " UNION SELECT error FROM job", "7")), DENIED);
-	assert_int_equal(decide(SQL(WITH_LISTED_JOBS PUBLIC_JOBS JOBS_AS_JSON)), PUBLIC);
-	assert_int_equal(decide(SQL(WITH_LISTED_JOBS SHOWN_JOBS JOBS_AS_JSON)), DENIED);
 }
 
 static void an_open_request_has_closed_options(void **state)
@@ -84,7 +67,6 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_job_is_named_by_its_id),
-		cmocka_unit_test(private_statements_need_the_job),
 		cmocka_unit_test(an_open_request_has_closed_options),
 		cmocka_unit_test(the_role_has_a_user_and_no_permission),
 	};

@@ -66,8 +66,9 @@ static bool read_token_options(const struct arguments *arguments, Clusterd__Wire
 	if (token_name_check(slice_of(arguments->values[0]), &error) != 0)
 		return FAIL_WITH(false, "%s", error.text);
 	if (role == NULL || token_role_parse(slice_of(role)) == TOKEN_ROLE_NONE)
-		return FAIL_WITH(
-			false, "--role must be read, work, write or admin, or app with a scope, or submit with --user");
+		return FAIL_WITH(false,
+		                 "--role must be view, read, work, write or admin, or app with a scope, or submit "
+		                 "with --user");
 	if (ttl != NULL && (duration_parse(slice_of(ttl), &ms) != 0 || ms <= 0 || ms > TOKEN_TTL_MAX))
 		return FAIL_WITH(false, "--ttl must be a duration such as 12h or 30d, from 1ms to 3650d");
 	body->name = unconst(arguments->values[0]);

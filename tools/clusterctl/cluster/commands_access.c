@@ -12,7 +12,7 @@ static const struct command_line commands[] = {
 		.flags =
 			{
 				{"--role", NULL, "ROLE",
-                                 "read, work (only serve processes), write, admin, app or submit"},
+                                 "view (no values), read, work (only serve processes), write, admin, app or submit"},
 				{"--user", NULL, "USER",
                                  "for submit: the Unix user whose personal jobs it runs and steers"},
 				{"--workflows", NULL, "PATTERNS",

@@ -498,7 +498,7 @@ void request_explain_workload(const struct request *request)
 {
 	struct buffer answer = BUFFER_EMPTY;
 	node_explain_workload(request->node, job_explain_wait, &answer);
-	if (!request->node->failed && request_person(request) != NULL)
+	if (!request->node->failed && !request_sees_values(request))
 		person_explain_workload(request, buffer_slice(&answer));
 	else if (!request->node->failed)
 		respond_text(request, buffer_slice(&answer));

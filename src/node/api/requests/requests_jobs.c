@@ -267,7 +267,7 @@ void plan_answer(const struct request *request, const struct registration *regis
 void request_explain_job(const struct request *request)
 {
 	struct buffer text = BUFFER_EMPTY;
-	if (request_person(request) != NULL) {
+	if (!request_sees_values(request)) {
 		person_explain_job(request, request->message->explain_job->job);
 		return;
 	}

@@ -27,6 +27,8 @@ void request_query(const struct request *request)
 		.row_limit = body->row_limit,
 		.time_limit = body->time_limit_ms,
 		.user = problem_statement_is_known(body->sql) ? POOL_PROBLEMS : pool_user_of(request->message->caller),
+		.is_public = !request_sees_values(request),
+		.person = request_person(request),
 	};
 	struct buffer scoped = BUFFER_EMPTY;
 	struct link_claims link;
