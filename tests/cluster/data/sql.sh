@@ -28,7 +28,7 @@ names=$(ctl sql --tables | sed '1d; s/ .*//')
 same "a pipe gets them by name" "$names" "$(LC_ALL=C sort <<<"$names")"
 same "a terminal gets the common ones first" \
 	"$(script -qec "'$CLUSTERCTL' --data-dir '$data' sql --tables" /dev/null </dev/null | sed -n '2,12s/ .*//p' | xargs)" \
-	"pi_instance pi_call pi_event process job allocation node problem kv audit applied_revision"
+	"pi_instance pi_call pi_event process job allocation node problem kv audit abandoned_child"
 for pair in JOBS:job instances:pi_instance workflows:pi_instance tasks:allocation keys:kv processes:process \
 	alocation:allocation history:pi_history events:pi_event zebra: '"":'; do
 	same "the suggestion for ${pair%:*}" \
