@@ -229,7 +229,10 @@ class Reader(RecordReader):
         if found is not None and node.get("is") != "enum":
             raise self._wrong(data, found, hint)
         if "names" in node:
-            require_no_sibling(kind, node["class"])
+            if not node["class"].endswith(f":{kind.__qualname__}"):
+                require_no_sibling(kind, node["class"])
+            elif len(node["names"]) == 1 and (member := kind.__members__.get(node["names"][0])) is not None:
+                return member
             kind = kind if kind.__members__ else find_subclass(kind, node["class"]) or kind
             for name in [each for each in node["names"] if each not in kind.__members__]:
                 raise Refusal(f" was {name}, which is not a member of {kind.__name__}; keep that name too")
