@@ -1,6 +1,7 @@
 """Transactional steps and the outbox of both SDKs, with a real PostgreSQL. TRANSFERS sizes the largest test."""
 
 import contextlib
+import datetime
 import os
 import signal
 import subprocess
@@ -342,6 +343,16 @@ def test_rows_are_encrypted_and_the_relay_stores_large_values_without_the_key(sy
     assert [client.wait(Key(f"private-{count}"), 120) for count in counts] == ["secret" * count for count in counts]
     rows = system.column("SELECT body FROM clusterd_outbox UNION ALL SELECT result FROM clusterd_step")
     assert len(rows) == 4 and not any("secret" in row for row in rows)
+
+
+def test_a_row_carries_the_types_of_its_values(system):
+    outbox, day = Outbox(system.connection), datetime.date(2030, 1, 1)
+    system.start_worker()
+    system.start("relay")
+    outbox.start("Notes", key="typed")
+    outbox.signal(Key("typed"), "note", day)
+    assert settled(system) == ["delivered"] * 2
+    assert {"types": '"date"'} in system.client.sql("SELECT types FROM value_types")
 
 
 def test_pruning_needs_age_and_a_deleted_instance(system):
