@@ -260,8 +260,7 @@ def prepare_step(definition: Definition, call: Call) -> tuple[Callable[[], Any],
         if renamed := lost_argument(data, arguments):
             call.log.warn(renamed)
     function = functools.partial(definition.function, **arguments)
-    has_types = "args_types" in call._assignment
-    convert: Callable[[Any], bytes] = functools.partial(encode_step_result, definition, has_types)
+    convert: Any = functools.partial(encode_step_result, definition, "args_types" in call._assignment)
     if definition.kind == "process":
         convert = encode_process_result
     return around_step(definition.middleware, call, function), convert

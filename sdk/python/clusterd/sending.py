@@ -114,8 +114,7 @@ def _write_checked(write: Callable[[Writer], Written], locate: Callable[[Any], s
 
 def _require_small(types: Any) -> None:
     if (size := len(json.dumps(types, separators=(",", ":")))) > TYPES_BYTES:
-        raise Refusal(f" has parts of so many different types that those take {size} bytes, and the limit is "
-                      "1,500 KiB; send plain data, or a file")
+        raise Refusal(f" needs {size} bytes for its types, but the limit is 1,500 KiB; send plain data, or a file")
 
 
 def _pack(

@@ -41,7 +41,7 @@ export class TypeTable {
   text(root: string | number, what: string): string {
     const text = typeof root === "string" ? JSON.stringify(root) : `[${[...this.#indexes.keys()].join()}]`;
     if (Buffer.byteLength(text) <= BYTES_MAX) return text;
-    throw new RangeError(`${what} has parts of so many different types that those exceed 1,500 KiB; use a File`);
+    throw new RangeError(`${what} needs more than 1,500 KiB for its types; use a File`);
   }
 }
 
