@@ -5,6 +5,7 @@ import importlib
 import importlib.util
 import subprocess
 import sys
+import uuid
 from typing import Annotated, Dict, List, Optional, TypedDict, Union
 
 import clusterd
@@ -25,6 +26,7 @@ if importlib.util.find_spec("msgspec"):
 if hasattr(pydantic, "TypeAdapter"):
     LIMITED += [
         (Annotated[List[int], importlib.import_module("annotated_types").MinLen(1)], [1], []),
+        (pydantic.UUID4, str(uuid.uuid4()), str(uuid.UUID(int=7))),
         (pydantic.PositiveInt, 1, 0), (Annotated[str, pydantic.AfterValidator(str.lower)], "a", "A"),
     ]
 

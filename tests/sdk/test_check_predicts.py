@@ -239,7 +239,7 @@ CHANGES = {
     "Refused": ({"to": TO, "cc": TOS, "before": ACCEPT}, {"to": TOS, "cc": TOS, "before": ACCEPT}, "to"),
     "Default": ({"bcc": (str, "cy")}, {"bcc": (List[str], ["cy"])}, "bcc"),
     "Dated": ({"on": (str, "2020-01-02")}, {"on": (datetime.date, datetime.date(2020, 1, 2))}, "on"),
-    "Nested": ({**PLAIN, "box": (Box, ...)}, {"to": TO, "box": (TaxedBox, ...)}, {"box": TaxedBox()}),
+    "Nested": ({**PLAIN, "box": (Box, ...)}, {"to": TO, "box": (TaxedBox, ...)}, "off"),
     "Required": (PLAIN, {**PLAIN, "tax": (int, ...)}, "tax"),
     "Switched": (payment(), payment(by=(str, ...)), "by"),
     "Dropped": (PLAIN, {"to": TO}, {"to": "ann"}),

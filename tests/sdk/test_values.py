@@ -118,6 +118,15 @@ class Box(Generic[T]):
     item: T
 
 
+@dataclasses.dataclass
+class Boxes(Box[List[T]]):
+    spare: T
+
+
+class CatBoxes(Boxes[Cat]):
+    pass
+
+
 class Label:
     def __init__(self, text):
         self.text = text
@@ -256,6 +265,7 @@ def test_without_the_private_names_of_pydantic_a_model_is_assumed_to_validate(mo
     (Hidden(pin="1234"), Hidden, "the result.pin would arrive as ''"),
     (Loose(anything=Hidden(pin="1234")), Any, "the result.anything.pin is excluded"),
     (Loose(anything=Payment(cents=1)), Loose, "the result.anything would arrive as dict instead of Payment"),
+    (Loose(anything=Pair("a")), Loose, "the result.anything would arrive as list instead of Pair"),
     (uuid.UUID(int=1), str, "must be str, but is the uuid"),
     ({1: 1}, Dict[str, int], "the result['1'] must be str"),
     (rows_with_a_total(), Any, "as list instead of Rows, without total"),
@@ -278,7 +288,7 @@ def test_a_result_that_would_change_fails_its_step_without_a_retry(value, hint, 
     ("2030-01-01", Union[datetime.date, str]), (Pair(datetime.date(2030, 1, 1)), Pair), (Pair("2030-01-01"), Pair),
     (Box((1, 2)), Box[Union[List[int], Tuple[int, int]]]), (Box({5: datetime.date(2030, 1, 1)}), Box[Any]),
     ([Dog("Rex")], Annotated[List[Annotated[Union[Cat, Annotated[Dog, "x"]], "x"]], "x"]),
-    (Loose(anything={"x": [decimal.Decimal("1.5")]}), Loose),
+    (Loose(anything={"x": [decimal.Decimal("1.5")]}), Loose), (CatBoxes([Cat("Tom")], Cat("Kit")), CatBoxes),
     (datetime.datetime(2030, 1, 1, tzinfo=zoneinfo.ZoneInfo("Asia/Tokyo")), datetime.datetime),
 ])
 def test_the_types_say_what_the_json_leaves_open(value, hint):

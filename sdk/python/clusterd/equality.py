@@ -41,6 +41,8 @@ def require_equal(sent: Any, got: Any) -> None:
             raise _other_class(sent, got)
         _require_equal_records(sent, got)
     elif isinstance(sent, _SEQUENCES) and isinstance(got, _SEQUENCES):
+        if hasattr(sent, "_fields") and type(got) is list:
+            raise _other_class(sent, got)
         _require_equal_items(sent, got, range(len(sent)))
     elif isinstance(sent, collections.abc.Mapping) and isinstance(got, collections.abc.Mapping):
         _require_equal_items(list(sent), list(got), sent)

@@ -38,7 +38,7 @@ def _make_check(kind: type, limit: Any) -> Check | None:
     if name not in ("pydantic", "pydantic.v1", "annotated_types", "msgspec"):
         return None
     library: Any = importlib.import_module("pydantic" if name == "annotated_types" else name)
-    base = kind if kind in BUILTINS or kind.__module__ in ("decimal", "datetime") else Any
+    base = kind if kind in BUILTINS or kind.__module__ in ("decimal", "datetime", "uuid") else Any
     if name == "msgspec":
         return lambda value: library.convert(value, Annotated[base, limit])
     if hasattr(library, "TypeAdapter"):

@@ -68,7 +68,7 @@ class RecordReader:
         self.has_converted = self.has_run_code = self.in_model = False
         self.is_whole, self.widened = True, ""
         self._hints, self._classes, self._is_sender = hints, dict(classes), bool(classes)
-        self._unvalidated = 0
+        self._unvalidated, self._lost, self._new = 0, "", ""
 
     def read(self, data: Any, found: Type, hint: Any, strict: bool) -> Any:
         raise NotImplementedError
@@ -215,9 +215,11 @@ class RecordReader:
             return self._finish(shape.restore(fields), node, shape, ())
         fields, loose, gone = self._read_fields(data, node, shape, variables)
         new = [name for name in shape.fields if name not in fields and name not in shape.excluded]
-        if gone and new:
-            raise Refusal(f": {shape.kind.__name__} would lose the recorded field {gone[0]}, and use a default for "
-                          f"{new[0]}; if that is its new name, keep the old one too")
+        self._lost = f"{shape.kind.__name__} would lose the recorded field {gone[0]}" if gone else self._lost
+        self._new = new[0] if new else self._new
+        if self._lost and self._new:  # It may also have moved into another record.
+            raise Refusal(f": {self._lost}, and use a default for {self._new}; if that is its new name, keep the old "
+                          "one too")
         for key in [each for each in data if each not in members and shape.field_of.get(each) in new]:
             try:  # It is computed, or the cluster has filled it in.
                 name, self.has_converted = shape.field_of[key], True

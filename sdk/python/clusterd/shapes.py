@@ -27,6 +27,17 @@ def _outline(hint: Any) -> str:
     return f"{name}[{','.join(map(_outline, parts))}]"
 
 
+def _inherited(kind: Any, name: str, hint: Any) -> Any:
+    """Applies the type arguments of the bases of a dataclass, as in `class Parcels(Page[Parcel])`."""
+    field = getattr(kind, "__dataclass_fields__", {}).get(name)
+    for base in vars(kind).get("__orig_bases__", kind.__bases__) if field else ():
+        origin = typing.get_origin(base) or base
+        if getattr(origin, "__dataclass_fields__", {}).get(name) is field:
+            variables = dict(zip(getattr(origin, "__parameters__", ()), typing.get_args(base)))
+            return values.substitute(_inherited(origin, name, hint), variables)
+    return hint
+
+
 class Shape:
     def __init__(self, kind: Any) -> None:
         self.kind, self.is_model, self.is_tuple = kind, records.is_model(kind), values.is_named_tuple(kind)
@@ -48,7 +59,8 @@ class Shape:
         """Raises TypeError if an annotation cannot be evaluated."""
         if self.is_model:
             return {name: records.whole_hint(field) for name, field in records.model_fields(self.kind).items()}
-        return {name: hint for name, (hint, _) in (values.fields(self.kind) or {}).items()}
+        known = values.fields(self.kind) or {}
+        return {name: _inherited(self.kind, name, hint) for name, (hint, _) in known.items()}
 
     @functools.cached_property
     def digests(self) -> Mapping[str, str]:
