@@ -126,7 +126,7 @@ def test_a_signal_of_the_wrong_type_is_refused(client):
         assert client.wait(instance, 60) is True
 
 
-def test_a_compatible_change(client):
+def test_a_compatible_change(client, monkeypatch):
     ran = []
 
     async def old(ctx, order: Small):
@@ -141,6 +141,8 @@ def test_a_compatible_change(client):
     first, second = worker_of(client, "Compatible", old), worker_of(client, "Compatible", new)
     with serving(first):
         instance = park(client, old, Small("a"))
+    assert "must be Larger, but is a Small" in second.check()[0].message
+    monkeypatch.delitem(globals(), "Small")  # The class was renamed.
     assert second.check() == []
     with serving(second):
         client.signal(instance, "go")
