@@ -32,7 +32,7 @@ def name_matches(kind: Any, name: str, scope: Mapping[str, Any]) -> bool:
 
 def require_no_sibling(kind: Any, name: str) -> None:
     """Another name may be that of a renamed class, but not if the module has both, as with Deposit and Withdraw."""
-    sent = vars(sys.modules.get(kind.__module__, sys)).get(values.short_name(name))
+    sent: Any = vars(sys.modules.get(kind.__module__, sys)).get(values.short_name(name))
     if unions.is_class(sent) and sent not in kind.__mro__ and kind not in sent.__mro__:
         raise Refusal(f" must be {kind.__name__}, but is a {sent.__name__}; convert it, or send plain data")
 
@@ -194,9 +194,9 @@ class RecordReader:
                     fields[key] = self.read(part, found, values.substitute(hints[name], variables), False)
             except Refusal as refusal:
                 raise refusal.within(f".{name or key}")
-        for name in () if shape.is_model else shape.fields:
-            if name not in fields and shape.is_required(name):
-                raise Refusal(f" lacks the field {name} of {shape.kind.__name__}")
+        for field in () if shape.is_model else shape.fields:
+            if field not in fields and shape.is_required(field):
+                raise Refusal(f" lacks the field {field} of {shape.kind.__name__}")
         return self._construct(shape, fields, data)
 
     # A record with the fields that its sender had
