@@ -56,7 +56,7 @@ const AWKWARD = [
   JSON.parse('{"__proto__": {"a": 1}}'),
   { $class: "Money", value: 1 },
 ];
-// Many programs do not use the part of these that gets lost.
+// These are refused, or arrive with their enumerable data in a built-in class.
 const TOLERABLE = [
   Object.assign([1], { cursor: "next" }),
   "abc".match(/(?<middle>b)/),

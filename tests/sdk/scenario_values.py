@@ -1,7 +1,7 @@
 """The workflow Value, which generates a type and a value of it from a seed, and sends that along one route.
 
 It returns descriptions of what was `sent` and what it `got`, or why it was `refused`. A value is `ordinary` if the
-manual promises that it arrives, and `tolerable` if it may change with a warning.
+manual promises that it arrives, and `tolerable` if it may arrive as the built-in class of the same data.
 SCENARIO_VALUES=FIRST-LAST declares the annotated functions that these seeds need.
 """
 
@@ -91,14 +91,14 @@ ORDINARY: list[tuple[Any, list[Any]]] = [
 AWKWARD: list[tuple[Any, list[Any]]] = [
     (float, [float("nan"), -0.0]), (int, [True, 10 ** 400]), (str, ["\0", "\ud800"]), (datetime.date, [NOON]),
     (datetime.timedelta, [datetime.timedelta(days=999999, microseconds=1)]), (Taxed, [Taxed(100)]),
-    (Login, [Login(password="sesame")]), (Hidden, [Hidden(note="n")]), (list[int], [Rows([1], "next")]),
+    (Login, [Login(password="sesame")]), (Hidden, [Hidden(note="n"), with_session(Hidden())]),
+    (list[int], [Rows([1], "next")]),
     (Union[str, datetime.date], [NOON.date()]), (Union[list[int], tuple[int, int]], [(1, 2)]),
 ]
 # These arrive as something that compares equal, which is right for most programs.
 TOLERABLE: list[tuple[Any, list[Any]]] = [
     (str, [Tag("a")]), (datetime.datetime, [NOON.replace(tzinfo=zoneinfo.ZoneInfo("Europe/Paris"))]),
     (dict[str, int], [collections.defaultdict(int, a=1), collections.Counter("aab")]),
-    (Hidden, [with_session(Hidden())]),
 ]
 
 

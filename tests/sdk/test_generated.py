@@ -5,6 +5,7 @@ from __future__ import annotations
 import itertools
 import os
 import random
+import re
 import time
 from pathlib import Path
 from typing import Any, Iterator
@@ -103,13 +104,10 @@ def test_functions_do_the_same_whether_or_not_the_worker_is_there(worker: Worker
     assert len(cases) < BATCH or {"completed", "cancelled"} <= {case.expected["state"] for case in cases}
 
 
-def has_warning(client: Client, instance: int) -> bool:
-    """Waits a moment, because logs can arrive after the result."""
-    family = [instance, *(child["id"] for child in client.instances(parent=instance))]
-    try:
-        return bool(until(lambda: any("warning: " in log_of(client, each) for each in family), 2))
-    except AssertionError:
-        return False
+def as_built_in(shown: str) -> str:
+    """Removes what the manual does not count as data: a subclass without members, and a symbol as a key."""
+    shown = re.sub(r"\b(defaultdict|Counter)\(", "dict(", shown.replace("Tag(", "str("))
+    return re.sub(r"Rows\(2\) |Deadline | \[Symbol\(tag\)\]: 1 ", "", shown)
 
 
 @pytest.mark.parametrize("first", seeds(240)[::VALUE_BATCH])
@@ -127,7 +125,7 @@ def test_a_value_arrives_equal_or_is_refused(worker: WorkerProcess, first: int) 
             if report["ordinary"] or not report["refused"] or len(worker.labels(instance)) > 1:
                 faults.append(f"seed {seed} was refused after {len(worker.labels(instance))} attempts: {report}")
         elif report["got"] != report["sent"]:
-            if not (report["tolerable"] and has_warning(client, instance)):
+            if not (report["tolerable"] and as_built_in(report["got"]) == as_built_in(report["sent"])):
                 faults.append(f"seed {seed} was changed: {report} {log_of(client, instance)}")
     assert not faults, "\n".join(faults)
     assert len(batch) < VALUE_BATCH or 0 < refusals < len(batch) / 2

@@ -176,6 +176,12 @@ def through_run(value, **options):
     return got[-1], instance.log
 
 
+def with_a_cache():
+    model = Loose(anything=1)
+    model._cache = 5
+    return model
+
+
 def rows_with_a_total():
     rows = Rows([1])
     rows.total = 7
@@ -266,6 +272,7 @@ def test_without_the_private_names_of_pydantic_a_model_is_assumed_to_validate(mo
     (Loose(anything=Hidden(pin="1234")), Any, "the result.anything.pin is excluded"),
     (Loose(anything=Payment(cents=1)), Loose, "the result.anything would arrive as dict instead of Payment"),
     (Loose(anything=Pair("a")), Loose, "the result.anything would arrive as list instead of Pair"),
+    (with_a_cache(), Loose, "the result._cache would arrive as 0 instead of 5"),
     (uuid.UUID(int=1), str, "must be str, but is the uuid"),
     ({1: 1}, Dict[str, int], "the result['1'] must be str"),
     (rows_with_a_total(), Any, "as list instead of Rows, without total"),

@@ -85,13 +85,13 @@ def _require_equal_items(sent: Any, got: Any, keys: Any) -> None:
 
 
 def _require_equal_records(sent: Any, got: Any) -> None:
-    """An attribute whose name begins with an underscore is no part of the data."""
+    """An attribute without a JSON form, such as a lock, is no part of the data."""
     fields, arrived = records.field_values(sent), records.field_values(got)
     for name in arrived.keys() - fields.keys():
         raise Loss(" would arrive as an extra field").within(f".{name}")
-    if len(getattr(sent, "__dict__", ())) > len(fields):
+    if len(getattr(sent, "__dict__", ())) > len(fields) or getattr(type(sent), "__private_attributes__", None):
         others = records.other_attributes(sent, fields).items()
-        fields.update({name: part for name, part in others if name[:1] != "_" and _has_json_form(part)})
+        fields.update({name: part for name, part in others if _has_json_form(part)})
         arrived.update(records.other_attributes(got, arrived))
     for name, part in fields.items():
         try:
