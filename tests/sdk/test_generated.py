@@ -11,11 +11,9 @@ from pathlib import Path
 from typing import Any, Iterator
 
 import pytest
-from clusterd import Client
 from clusterd.testing import Node
 from scenario_model import Case
 from scenario_support import PATIENCE, WorkerProcess, log_of, result_of
-from support import until
 
 BATCH = 40
 VALUE_BATCH = 240
