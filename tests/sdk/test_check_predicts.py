@@ -345,6 +345,46 @@ def test_an_edit_gives_the_recorded_data_in_its_new_type_or_is_refused(seed, cap
                     assert client.wait(ids[name], 20) and list(client.logs(ids[name])) == logged[name], name
 
 
+@pytest.mark.parametrize("place", ["argument", "signal", "typed run", "run"])
+def test_the_default_of_a_new_field_is_the_same_in_every_replay(place):
+    def define(today):
+        fields = [("cents", int)] + [("day", int, dataclasses.field(default_factory=lambda: today))] * bool(today)
+        kind = sys.modules[__name__].Bill = dataclasses.make_dataclass("Bill", fields)
+        kind.__module__, worker = __name__, clusterd.Worker(client)
+
+        async def pay(ctx, given):
+            if place == "signal":
+                given = await ctx.signal("bill", List[kind])
+            elif place != "argument":
+                given = await ctx.run("bill", lambda: [kind(5)], **({"type": List[kind]} if place != "run" else {}))
+            seen = []
+            for turn in range(3):
+                ctx.publish("turn", turn)
+                await ctx.signal("go")
+                seen.append(getattr(given[0], "day", None))
+            return seen
+
+        pay.__annotations__ = {"given": List[kind] if place == "argument" else list}
+        worker.workflow(pay)
+        return worker, kind
+
+    with Node() as node:
+        client = node.client
+        worker, kind = define(0)
+        worker.register()
+        instance = client.start("Pay", {"given": [kind(5)] if place == "argument" else []})
+        if place == "signal":
+            client.signal(instance, "bill", [kind(5)])
+        for today in range(3):
+            with serving(define(today)[0]):
+                if today:
+                    client.signal(instance, "go")
+                until(lambda: client.published(instance) == {"turn": today})
+        with serving(define(3)[0]):
+            client.signal(instance, "go")
+            assert client.wait(instance, 20) == [1, 1, 1]
+
+
 def test_unchanged_code_passes_although_it_has_ignored_a_signal(caplog, monkeypatch):
     with Node() as node:
         client, worker = node.client, clusterd.Worker(node.client)

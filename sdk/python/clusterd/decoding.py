@@ -2,7 +2,7 @@
 
 A first delivery runs the program's validators. If it has converted or filled in anything, it records the result with
 the function's own types. A replay reads that record, or else the sender's types, and trusts both. It resolves what an
-edit has changed since, or blocks the instance.
+edit has changed since, or blocks the instance. If a class has gained a field, the replay records the value again.
 """
 
 from __future__ import annotations
@@ -67,7 +67,7 @@ class Delivery:
         try:
             packed, _ = self._exact(value)
             record = {"value": packed.data, "types": packed.types}
-            copy = self.again(record)
+            copy = self._restore(self._reader_of(record), record)
         except Refusal:
             record, copy = {}, self.read(Reader(self.types), self.data)
         try:
@@ -78,8 +78,17 @@ class Delivery:
 
     def again(self, record: Mapping[str, Any] | None) -> Any:
         if record is None or "value" not in record:
-            return self.read(Reader(self.types, trusts=record is None), self.data)
-        reader = Reader(record["types"], True, self.execution.definition.scope, self.hints)
+            value = self.read(reader := Reader(self.types, trusts=record is None), self.data)
+        else:
+            value = self._restore(reader := self._reader_of(record), record)
+        if reader.has_new_fields:
+            keep_new_fields(self.execution, value, None, self.source is None)
+        return value
+
+    def _reader_of(self, record: Mapping[str, Any]) -> Reader:
+        return Reader(record["types"], True, self.execution.definition.scope, self.hints)
+
+    def _restore(self, reader: Reader, record: Mapping[str, Any]) -> Any:
         value = self.read(reader, record["value"])
         if not reader.is_whole:
             try:
@@ -107,6 +116,13 @@ class Delivery:
         return f"the result of {self.source.name}" if self.source else "the recorded arguments"
 
 
+def keep_new_fields(execution: Execution, value: Any, scope: Mapping[str, Any] | None, as_arguments: bool) -> None:
+    """Records a value whose class has gained a field, because a default such as the date differs between replays."""
+    if not execution.is_trial:
+        packed, _ = sending.write_exact(value, scope, as_arguments)
+        execution.record_delivery({"value": packed.data, "types": packed.types})
+
+
 @with_own_limit
 def convert(execution: Execution, data: Any, types: Any, source: Operation[Any] | None) -> Any:
     """Raises TypeError if the function's type refuses a new value, and Blocked for one that was accepted before."""
@@ -128,8 +144,17 @@ def convert(execution: Execution, data: Any, types: Any, source: Operation[Any] 
 @with_own_limit
 def convert_exact(execution: Execution, data: Any, run: Operation[Any]) -> Any:
     """The result of a run without `type` has its types inside, and those name its classes."""
-    if sending.is_joined(data) or is_plain(data):
-        return sending.unpack_exact(data, execution.definition.scope)
+    if sending.is_joined(data):
+        record, scope = execution.first_deliveries.pop(execution.source, data), execution.definition.scope
+        try:
+            value = (reader := Reader(record["types"], True, scope)).natural(record["value"], reader.root, True)
+            if reader.has_new_fields:
+                keep_new_fields(execution, value, scope, False)
+        except Refusal as refusal:
+            raise refusal.about("the result") from refusal.__cause__
+        return value
+    if is_plain(data):
+        return data
     from .legacy import deliveries
     return deliveries.convert_tagged(execution, data, run)
 

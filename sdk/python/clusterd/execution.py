@@ -69,7 +69,7 @@ class Execution:
         "has_journal", "_cancel_comes", "_stopped_seq", "_moved_on", "_early", "_overtaken_at", "_rehearsal",
         "_stretch", "_first_ref", "next_ref", "_started_ms", "settled", "_draws", "_last_draw", "_seed", "source",
         "_changes", "_main", "_blocked", "_warned", "_finished", "_must_unwind", "aftermath",
-        "_closing", "withheld", "__weakref__",
+        "_closing", "withheld", "_unrecorded", "__weakref__",
     )
 
     def __init__(self, definition: Definition, instance: int, journal: Sequence[Entry] = ()) -> None:
@@ -113,6 +113,7 @@ class Execution:
         self._recorded: dict[int, Entry] = {}  # The operations of the journal that it has not issued yet.
         self._optional: set[int] = set()
         self.first_deliveries: dict[str, Entry] = {}  # What was recorded when each source was first decoded.
+        self._unrecorded: tuple[bytes, ...] = ()  # Deliveries that wait for a free ref, which ends the journal.
         self._cancellation: Cancellation | None = None
         for entry in journal:
             if entry["type"] == "operation":
@@ -245,6 +246,8 @@ class Execution:
         """To be called after the last outcome. Raises Blocked."""
         if self.has_journal:
             self._end_replay()
+        if self._unrecorded and not self.ended:
+            self._record_deliveries()
         if not self.ended and not self.open:
             self.fail(NondeterminismError(
                 f"the function waits at {waiting_line(self._main)} for something that is not durable, and nothing "
@@ -329,13 +332,20 @@ class Execution:
         return self.seq > self.after and self._optional.issuperset(self._recorded)
 
     def record_delivery(self, members: Mapping[str, Any]) -> None:
-        ref = max([self.next_ref - 1, *self._recorded]) + 1
-        output = {"for": self.source, **members}
-        text = encode_value({"ref": ref, "op": "run", "name": decoding.RUN_NAME, "output": output})
-        self.commands.append(Command("defaults", ref, self.seq, text))
-        self._optional.add(ref)
-        self.unconfirmed.add(ref)
-        self._recorded, self.next_ref, self.may_start = {}, ref + 1, False
+        """In a replay, the record follows the operations of the journal, and precedes every new one."""
+        self._unrecorded += (encode_value({"for": self.source, **members}),)
+        if self.may_record_delivery():
+            self._record_deliveries()
+
+    def _record_deliveries(self) -> None:
+        for output in self._unrecorded:
+            ref = max([self.next_ref - 1, *self._recorded]) + 1
+            text = b'{"ref":%d,"op":"run","name":"%b","output":%b}' % (ref, decoding.RUN_NAME.encode(), output)
+            self.commands.append(Command("defaults", ref, self.seq, text))
+            self._optional.add(ref)
+            self.unconfirmed.add(ref)
+            self._recorded, self.next_ref = {}, ref + 1
+        self._unrecorded, self.may_start = (), False
 
     def _begin(self, start: Entry) -> None:
         self._first_ref = self.next_ref = start["first_ref"]
@@ -542,6 +552,8 @@ class Execution:
         while self.next_ref in self._recorded and self.next_ref in self._optional and op != "changed":
             del self._recorded[self.next_ref]
             self.next_ref += 1
+        if self._unrecorded and not self._recorded:
+            self._record_deliveries()
         operation.ref = ref = self.next_ref
         operation.recorded = self._recorded.pop(ref, operation.recorded)
         draws, self._last_draw = (0, self._last_draw) if op == "changed" else (self._last_draw, 0)

@@ -54,6 +54,7 @@ class RecordReader:
     Attributes:
         has_converted: A part had no type or was filled in, so another reading may give another value.
         has_run_code: It has built a record whose class has code of its own.
+        has_new_fields: It has given a trusted value the default of a field that its class has gained.
         is_whole: No part has had the type AGAIN.
         widened: It describes a subclass with more fields than the dataclass in the annotation.
     """
@@ -65,7 +66,7 @@ class RecordReader:
         self.nodes: list[Node] = types if type(types) is list else []
         self.root: Type = len(types) - 1 if type(types) is list else types
         self.trusts, self.is_exact, self.scope = trusts, scope is not None, scope or {}
-        self.has_converted = self.has_run_code = self.in_model = False
+        self.has_converted = self.has_run_code = self.has_new_fields = self.in_model = False
         self.is_whole, self.widened = True, ""
         self._hints, self._classes, self._is_sender = hints, dict(classes), bool(classes)
         self._unvalidated, self._lost, self._new = 0, "", ""
@@ -279,6 +280,7 @@ class RecordReader:
                 raise Refusal(f".{name} is new, and would get another default in each replay; give it a constant one")
             if default is not MISSING:
                 fields[name] = default
+                self.has_new_fields |= name not in shape.excluded
         if loose and shape.is_model:
             validated = vars(self._construct(shape, fields, data))
             fields.update({name: validated[name] for name in loose})
