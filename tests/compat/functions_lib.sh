@@ -109,7 +109,7 @@ published_by() { sql "SELECT value FROM published JOIN pi_instance ON id = insta
 # On a busy machine, the command also warns that the instance is waiting for its worker.
 outcome_of() { # KEY
 	ctl workflow wait "$1" 2>&1 | grep -v '^clusterctl: warning: workflow [0-9]* is waiting: '
-	[ "${PIPESTATUS[0]}" != 4 ] || ctl workflow show "$1"
+	[ "${PIPESTATUS[0]}" != 4 ] || { ctl workflow show "$1" && ctl workflow history "$1" | tail && ctl worker list; }
 }
 
 # The second workers must be running.
