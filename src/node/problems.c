@@ -107,7 +107,7 @@ static void take_abandoned(void *list, struct slice workflow, uint64_t instance,
 	problem_add(
 		list, PROBLEM_CHILD_ABANDONED, workflow,
 		"workflow %" PRIu64
-		" has ended or restarted without awaiting a child, which cancelled it; such children so far: %" PRIu64,
+		" has ended or restarted without awaiting a child or a task, which stopped it; cases so far: %" PRIu64,
 		instance, children)
 		->instance = instance;
 }

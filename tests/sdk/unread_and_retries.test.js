@@ -138,6 +138,11 @@ test("an abandoned child is reported, and a retry that would have no effect is r
     await Promise.race([ctx.start(mail), (async () => await ctx.start(mail))(), forgotten.id()]);
     ctx.start(mail).cancel();
   });
+  worker.workflow("Audit", async (ctx) => {
+    const both = async (first, second) => (await ctx.run(first, () => {}), await ctx.run(second, () => {}));
+    both("read", 'the "archive"').catch(() => {});
+    await Promise.race([both("charge", "ship"), null]);
+  });
   worker.workflow("Trip", async (ctx, { throws }) => {
     await ctx.run("book", () => assert.fail(), { retries: 0 }).catch(() => ctx.run("alert", () => {}));
     if (throws) throw new Error("no booking");
@@ -146,7 +151,15 @@ test("an abandoned child is reported, and a retry that would have no effect is r
   await worker.register();
   await serving(worker, async () => {
     await client.run("Order");
-    assert.deepEqual(await client.sql("SELECT ref FROM pi_history WHERE kind = 'child_warning'"), [{ ref: 1 }]);
+    await client.run("Audit");
+    const warnings = "SELECT ref, detail ->> 'message' AS message FROM pi_history WHERE kind = 'child_warning'";
+    const reported = await client.sql(`${warnings} ORDER BY seq`);
+    // The task that awaits the fourth child has lost, but nothing tells it from other tasks.
+    assert.deepEqual(
+      reported.map(({ ref }) => ref),
+      [1, 4, null],
+    );
+    assert.match(reported[2].message, /its step the "archive" did not run/);
     const [buggy, throwing] = await Promise.all(
       [false, true].map((throws) => client.run("Trip", { throws }).catch((error) => error.instance)),
     );

@@ -36,7 +36,7 @@ static const struct kind {
 		"Correct the workflow, and send the signals again. Unless the instance was deleted, see their names and the "
 		"causes in the events signal_unhandled of: clusterctl workflow history $I"},
 	[PROBLEM_CHILD_ABANDONED] = {"child_abandoned", false, true,
-		"Let the function await its child, start it as detached, or cancel it. To find the child, see the event "
+		"Let the function await or cancel its child or task, or start the child as detached. To find it, see the event "
 		"child_warning in: clusterctl workflow history $I"},
 	[PROBLEM_NO_WORKER] = {"no_worker", true, false,
 		"Start a worker that serves $S. See: clusterctl worker list"},

@@ -158,8 +158,10 @@ static int check_shape(uint64_t version, enum code_op op, const struct slice *va
 		allowed = HAS(OP) | HAS(REF) | HAS(NAMES) | HAS(TIMEOUT) |
 		          (version >= FEATURE_SETTLED_ENDS ? HAS(DROPPED) : 0);
 	}
-	if (op == CODE_CANCEL && version >= FEATURE_SETTLED_ENDS)
-		allowed |= HAS(DROPPED);
+	if (op == CODE_CANCEL && version >= FEATURE_SETTLED_ENDS) {
+		required = member_given(values[NAME]) ? HAS(NAME) | HAS(DROPPED) : HAS(REF);
+		allowed = HAS(OP) | HAS(DROPPED) | required;
+	}
 	if ((allowed & HAS(ARGS)) != 0)
 		allowed |= HAS(ARGS_TYPES);
 	if ((allowed & (HAS(VALUE) | HAS(OUTPUT))) != 0 && op != CODE_PUBLISH && op != CODE_LABEL)
@@ -264,7 +266,8 @@ static int read_texts(struct arena *arena, const struct slice *values, struct co
 	command->error.caused_by = values[CAUSED_BY];
 	command->error.retry_after = values[RETRY_AFTER];
 	command->error = code_error_cut(command->error);
-	if ((shapes[command->op].required & HAS(NAME)) == 0)
+	bool names_step = command->op == CODE_CANCEL && member_given(values[NAME]);
+	if ((shapes[command->op].required & HAS(NAME)) == 0 && !names_step)
 		command->name = slice_of(code_op_names[command->op]);
 	if (code == 0 && !member_given(values[NAMES]) &&
 	    (command->name.size == 0 || command->name.size > NAME_SIZE_MAX))

@@ -4,7 +4,8 @@
 // wakes them. A failure waits only for the open steps of handlers. A failure that no code has seen fails the instance.
 //
 // A restart has fixed its arguments, so no task may go on. Nor may the loser of a `Promise.race`, and nothing tells which
-// task that is. A further step is then refused with an error, which a race absorbs, and which otherwise fails the instance.
+// task that is. A further step is then refused with an error, which fails the instance if nothing catches it.
+// Unless that error ends a loser, the cluster reports the step as abandoned.
 import type { Scope } from "../ambient.js";
 import { ClusterdError } from "../errors.js";
 import type { Execution } from "./execution.js";
@@ -33,7 +34,7 @@ export class Closing {
   #refused: { error: Error; reject: (error: unknown) => void }[] = [];
   #refusalTurns = 0;
   #timerAt?: number; // The position of the last timer that has fired for the sake of a shield.
-  #hadLosers = false; // A refused operation may be that of a loser.
+  #doubtful?: Map<unknown, string>; // The errors and names of the refused steps that may be those of losers.
   #error?: Error;
   #endsFrom?: number; // The position of the end among the commands, until unseen failures are ruled out.
 
@@ -59,9 +60,15 @@ export class Closing {
     if (!isWork || around.some((one) => one.cancellation) || (kind !== "restart" && !execution.losers))
       // Release 0.10 has let only shields go on, and its instances must replay.
       return execution.shields.count === 0 || !execution.isAnswered || execution.isRecordedNext(operation);
-    this.#hadLosers ||= execution.losers > 0;
-    this.#refused.push({ error: tooLate(operation.name, kind), reject: operation.reject });
+    const error = tooLate(operation.name, kind);
+    if (execution.losers > 0) (this.#doubtful ??= new Map()).set(error, operation.name);
+    this.#refused.push({ error, reject: operation.reject });
     return false;
+  }
+
+  /** This error has ended the loser of a race. */
+  excuse(error: unknown): void {
+    this.#doubtful?.delete(error);
   }
 
   /** Whether the function must not get this outcome. A shield may be waiting for any signal or timer. */
@@ -92,10 +99,8 @@ export class Closing {
     const { execution } = this;
     for (const [ref, { op, isDetached, branch }] of execution.origin.isOld ? [] : this.open) {
       if (op !== "start" || isDetached || execution.failures.dismissed.has(ref)) continue;
-      const child = execution.children?.get(ref);
       const isCleanUp = ancestry(branch).some((one) => one.cancellation);
-      // Nothing tells whether the task that awaits it is a loser.
-      if (isCleanUp || !(child?.hasLost || (child?.readers && execution.losers > 0)))
+      if (isCleanUp || !execution.children?.get(ref)?.hasLost)
         execution.commands.push({ text: `{"op":"cancel","ref":${ref},"dropped":true}` });
     }
   }
@@ -137,9 +142,11 @@ export class Closing {
     this.#endsFrom = undefined;
     if (endsFrom === undefined || !(execution.hasFailures || this.#error) || execution.blocked) return;
     const { errors, sends } = execution.failures.unseen(this.kind === "cancelled");
-    if (this.#error && !this.#hadLosers) errors.push(this.#error);
+    if (this.#error && !this.#doubtful) errors.push(this.#error);
     // The cluster reports the signals of these sends as unhandled.
     execution.commands.splice(endsFrom, 0, ...sends.map((ref) => ({ text: `{"op":"cancel","ref":${ref}}` })));
+    for (const name of execution.origin.isOld ? [] : new Set(this.#doubtful?.values()))
+      execution.commands.splice(endsFrom, 0, { text: JSON.stringify({ op: "cancel", name, dropped: true }) });
     if (errors.length === 0) return;
     [execution.commands.length, execution.over] = [endsFrom, false];
     fail(errors[0]);

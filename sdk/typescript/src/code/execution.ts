@@ -65,6 +65,7 @@ export class Execution {
   position = 0;
   timeMs = 0;
 
+  closing?: Closing; // Set when the function has ended, or has called `restart`.
   unread?: Unread;
   children?: Map<number, Pending<unknown>>; // The handles of the children that have no outcome.
   losers = 0; // The number of unsettled promises that have lost a race, and are not operations.
@@ -87,7 +88,6 @@ export class Execution {
   #releaseBody?: () => void;
   #cancelComes = false;
   #cancelHasWaited = false;
-  #closing?: Closing; // Set when the function has ended, or has called `restart`.
   #stopRestart?: (error: unknown) => void;
   #answered = 0;
   #firstRef = 0;
@@ -133,7 +133,7 @@ export class Execution {
     const resume = () => {
       while (index < outcomes.length && outcomes[index]!.seq <= this.position) index++;
       const outcome = outcomes[index];
-      if (this.over) return this.#closing?.refuse() ?? false;
+      if (this.over) return this.closing?.refuse() ?? false;
       this.unread?.giveBack(this, false);
       if (this.#releaseBody) {
         if (!outcome || outcome.seq > until) return false;
@@ -143,7 +143,7 @@ export class Execution {
         this.#releaseBody = undefined;
         return true;
       }
-      if (!this.#strayed && this.#closing?.endIfDue()) return this.#closing.refuse();
+      if (!this.#strayed && this.closing?.endIfDue()) return this.closing.refuse();
       if (this.#strayed) this.#fail(this.#strayed);
       else if (this.position > 0 && this.#open.size === 0 && !this.#stopRestart)
         this.#fail(new ClusterdError(NOT_DURABLE), false);
@@ -156,7 +156,7 @@ export class Execution {
       return true;
     };
     takeTurns(this, resume, () => {
-      this.#closing?.failIfUnseen((error) => this.#fail(error));
+      this.closing?.failIfUnseen((error) => this.#fail(error));
       if (!this.ending || this.#open.size === 0) return done();
       takeTurns(this, () => this.#unwind(), done);
     });
@@ -259,9 +259,9 @@ export class Execution {
     } else if (outcome.type === "cancel") {
       this.#cancelled = true;
       this.failures.cleanUpFrom = this.#nextRef;
-      const reject = this.#stopRestart ?? this.#closing?.reject;
-      if (reject) this.#stopRestart = this.#closing = undefined;
-      else if (this.#closing && this.#closing.kind !== "fail" && this.shields.count === 0) this.#closeCancelled();
+      const reject = this.#stopRestart ?? this.closing?.reject;
+      if (reject) this.#stopRestart = this.closing = undefined;
+      else if (this.closing && this.closing.kind !== "fail" && this.shields.count === 0) this.#closeCancelled();
       reject?.(new CancelledError("the workflow was cancelled"));
       for (const name of outcome.interrupted ?? []) this.interrupted.push(name);
       for (const [ref, { op, name, position, branch }] of [...this.#open]) {
@@ -279,7 +279,7 @@ export class Execution {
       }
     } else {
       const open = this.#open.get(outcome.ref);
-      if (open && this.#closing?.withholds(open, outcome)) return;
+      if (open && this.closing?.withholds(open, outcome)) return;
       this.#open.delete(outcome.ref);
       this.kept?.delete(outcome.ref);
       this.children?.delete(outcome.ref);
@@ -311,12 +311,12 @@ export class Execution {
       const members = membersOf("value", pack(result, "the workflow's result"), this.origin.isOld);
       const end = () => this.#end(`{"op":"return",${members}}`, "returns", { state: "completed" });
       // It may return without awaiting its restart.
-      (this.#closing ??= new Closing(this, this.#open, "return", end)).reject = undefined;
+      (this.closing ??= new Closing(this, this.#open, "return", end)).reject = undefined;
     } catch (error) {
       if (!this.#isAlive()) return;
       if (this.#cancelled && error instanceof CancelledError) return this.#closeCancelled();
       const { handlers } = this.#retrying.members(error, () => undefined);
-      this.#closing = new Closing(this, this.#open, "fail", () => this.#fail(error), handlers);
+      this.closing = new Closing(this, this.#open, "fail", () => this.#fail(error), handlers);
     }
   }
 
@@ -330,7 +330,7 @@ export class Execution {
 
   #closeCancelled(): void {
     const end = () => this.#end('{"op":"cancelled"}', "ends as cancelled", { state: "cancelled" });
-    this.#closing = new Closing(this, this.#open, "cancelled", end);
+    this.closing = new Closing(this, this.#open, "cancelled", end);
   }
 
   #end(text: string, description: string, ending?: Execution["ending"], extras?: string): void {
@@ -555,7 +555,7 @@ export class Execution {
    */
   issue(open: NewOperation, members: string, run?: Run): number {
     const [branch, position] = [scopes.getStore(), this.position];
-    const hasEnded = (this.#closing && !this.#closing.admits(open, branch)) || this.#endedBy;
+    const hasEnded = (this.closing && !this.closing.admits(open, branch)) || this.#endedBy;
     if (hasEnded && (isStep(open) || isMessage(open)) && currentPlayer() === this)
       this.warn(
         `the step ${open.name} does not run, because the function has already ended; await the task that calls it`,
@@ -573,7 +573,7 @@ export class Execution {
       return 0;
     }
     this.#open.set(ref, { op, name, instance, isDetached, resolve, reject, run, branch, position });
-    this.#closing?.note(ref, this.#open.get(ref)!);
+    this.closing?.note(ref, this.#open.get(ref)!);
     this.#issues?.set(ref, { op, name, position, isCancelled: false });
     this.#settled = Math.ceil(this.position);
     this.#retrying.issued(ref);
@@ -660,10 +660,10 @@ export class Execution {
 
   /** Calls `reject` instead if a result has overtaken a cancellation, which the function is about to get. */
   restart(members: string, reject: (error: unknown) => void): void {
-    if (!this.#mayAct() || this.#closing) return;
+    if (!this.#mayAct() || this.closing) return;
     if (this.#cancelHasWaited && !this.#cancelled) return void (this.#stopRestart = reject);
     const end = () => this.#end(`{"op":"restart"${members}}`, "restarts");
-    (this.#closing = new Closing(this, this.#open, "restart", end)).reject = reject;
+    (this.closing = new Closing(this, this.#open, "restart", end)).reject = reject;
   }
 
   /** 32 random bytes. */

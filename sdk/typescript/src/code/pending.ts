@@ -42,7 +42,7 @@ function race(execution: Execution, entrants: Iterable<unknown>, isAny: boolean)
         resolve(value);
       };
       const lose = (error: unknown) => {
-        settle();
+        if (settle()) execution.closing?.excuse(error);
         errors[index] = error;
         if (!isAny) return (decide(), reject(error as Error));
         if (--left === 0) giveUp();

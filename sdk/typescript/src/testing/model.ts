@@ -351,7 +351,7 @@ export class Model {
 
   #carryOut(command: Command, run: Run | undefined): void {
     const { op, ref, name } = command;
-    if (op === "cancel") return this.#cancelOperation(ref);
+    if (op === "cancel") return name === undefined ? this.#cancelOperation(ref) : undefined;
     if (op === "unread") return command.dropped ? undefined : this.#returnUnread(ref);
     if (op === "publish") return void this.published.set(name, command.value);
     if (op === "label")

@@ -523,6 +523,8 @@ static int apply_other(struct machine *machine, struct running *running, const s
 	int code;
 	switch (command->op) {
 	case CODE_CANCEL:
+		if (command->ref == 0)
+			return step_drop(machine, running, command->name);
 		return command->dropped ? child_drop(machine, running, command->ref)
 		                        : operation_cancel(machine, running, command->ref);
 	case CODE_UNREAD:

@@ -9,6 +9,7 @@
 #include "coordinator/state/instances/reuse.h"
 #include "coordinator/state/jobs/internal.h"
 #include "records/labels.h"
+#include "base/json_writer.h"
 #include "base/memory.h"
 #include "catalog/tables/code.h"
 #include "catalog/tables/forks.h"
@@ -307,6 +308,19 @@ int child_abandon(struct machine *machine, const struct call *call, bool termina
 	return code;
 }
 
+static int report_abandoned(struct machine *machine, struct running *running, uint32_t ref, char *take_message)
+{
+	struct json_writer json = {.out = &machine->scratch};
+	msec since = machine_time_before(machine, machine->now, machine->settings.problem_quiet);
+	buffer_clear(json.out);
+	json_begin_object(&json, NULL);
+	json_write_string(&json, "message", take_message);
+	json_end_object(&json);
+	mem_free(take_message);
+	int code = catalog_abandoned_put(machine->catalog, running->workflow->name, running->id, machine->now, since);
+	return code != 0 ? code : history(machine, running->id, "child_warning", ref, buffer_slice(json.out));
+}
+
 int child_drop(struct machine *machine, struct running *running, uint32_t ref)
 {
 	const struct call *call = machine_call(machine, running->id, ref);
@@ -314,17 +328,19 @@ int child_drop(struct machine *machine, struct running *running, uint32_t ref)
 	int code = 0;
 	if (call != NULL && call->kind == INSTANCE_CALL_CHILD && call->state < CALL_DONE)
 		code = catalog_link_of_parent(machine->catalog, running->id, ref, &link);
-	if (code == 0 && link.started && !link.detached) {
-		msec since = machine_time_before(machine, machine->now, machine->settings.problem_quiet);
-		code = catalog_abandoned_put(machine->catalog, running->workflow->name, running->id, machine->now,
-		                             since);
-		if (code == 0)
-			code = history_format(machine, running->id, "child_warning", ref,
-			                      "{\"message\":\"the function ended without awaiting workflow %" PRIu64
-			                      ", which is therefore cancelled\"}",
-			                      link.child);
-	}
+	if (code == 0 && link.started && !link.detached)
+		code = report_abandoned(machine, running, ref,
+		                        mem_format("the function ended without awaiting workflow %" PRIu64
+		                                   ", which is therefore cancelled",
+		                                   link.child));
 	return code != 0 ? code : operation_cancel(machine, running, ref);
+}
+
+int step_drop(struct machine *machine, struct running *running, struct slice name)
+{
+	return report_abandoned(machine, running, 0,
+	                        mem_format("the function ended without awaiting a task, so its step %.*s did not run",
+	                                   SLICE_ARGS(name)));
 }
 
 int child_leave_detached(struct machine *machine, struct call *call)

@@ -175,6 +175,8 @@ int child_operation_begin(struct machine *machine, struct call *call, const stru
 int child_abandon(struct machine *machine, const struct call *call, bool terminate);
 /* Cancels an operation, and reports its child if that cancels one. */
 int child_drop(struct machine *machine, struct running *running, uint32_t ref);
+/* Reports a step that the end of the function has kept a task from beginning. */
+int step_drop(struct machine *machine, struct running *running, struct slice name);
 /* Closes the call if it is the open start of a detached child, which needs its parent no longer. */
 int child_leave_detached(struct machine *machine, struct call *call);
 /* For a retry: takes up the previous child of a `start` if that is possible, and then sets `ret_done`. */
