@@ -17,6 +17,7 @@
 #include "base/error.h"
 #include "base/time.h"
 #include "catalog/tables/columns.h"
+#include "records/registrar.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -81,13 +82,20 @@ int catalog_settings(struct catalog *catalog, void (*each)(void *context, struct
 
 /* --- definitions -------------------------------------------------------------------------------------------------- */
 
-/* unit(id, files, attachments, registered_ms): what was registered together, as JSON arrays of {path, text} and
+/* unit(id, files, attachments, registered_ms, by_admin): what was registered together, as JSON arrays of {path, text} and
  * {path, hash}. */
-int catalog_unit_insert(struct catalog *catalog, uint64_t id, struct slice files, struct slice attachments, msec now);
-int catalog_units(struct catalog *catalog,
-                  int (*each)(void *context, uint64_t id, struct slice files, struct slice attachments), void *context);
-/* The `number`-th in the order of their ids, from 1: these have a gap where the cluster began anew. Both are replaced; ERR_NOT_FOUND. */
-int catalog_unit_read(struct catalog *catalog, uint64_t number, struct buffer *ret_files, struct buffer *ret_attachments);
+struct catalog_unit {
+	uint64_t id;
+	struct slice files;
+	struct slice attachments;
+	enum registrar registrar;
+};
+int catalog_unit_insert(struct catalog *catalog, const struct catalog_unit *unit, msec now);
+int catalog_units(struct catalog *catalog, int (*each)(void *context, const struct catalog_unit *unit), void *context);
+/* The `number`-th in the order of their ids, from 1: these have a gap where the cluster began anew. Both buffers are replaced.
+ * `ret_registrar` may be NULL. ERR_NOT_FOUND. */
+int catalog_unit_read(struct catalog *catalog, uint64_t number, struct buffer *ret_files,
+                      struct buffer *ret_attachments, enum registrar *ret_registrar);
 /* file(hash, executable, content): the attachments. `executable` is what was said when it was registered, and decides nothing: all are
  * executable where they are placed, for a script without the mark is run, too, or read. Inserting a hash that is there does nothing. */
 int catalog_file_insert(struct catalog *catalog, struct slice hash, bool executable, struct slice content);

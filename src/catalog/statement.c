@@ -41,9 +41,10 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_META_SET] = "INSERT OR REPLACE INTO meta (key, value) VALUES (?1, ?2)",
 	[STATEMENT_SETTING_SET] = "INSERT OR REPLACE INTO setting (name, value) VALUES (?1, ?2)",
 	[STATEMENT_SETTINGS] = "SELECT name, value FROM setting ORDER BY name",
-	[STATEMENT_UNIT_INSERT] = "INSERT INTO unit (registered_ms, " ROW_NAMES(UNIT_COLUMNS) ") VALUES (?, " ROW_MARKS(UNIT_COLUMNS) ")",
-	[STATEMENT_UNITS] = "SELECT " ROW_NAMES(UNIT_COLUMNS) " FROM unit ORDER BY id",
-	[STATEMENT_UNIT_READ] = "SELECT " ROW_NAMES(UNIT_COLUMNS) " FROM unit WHERE ?1 > 0 ORDER BY id LIMIT 1 OFFSET ?1 - 1",
+	[STATEMENT_UNIT_INSERT] = "INSERT INTO unit (id, files, attachments, registered_ms, by_admin)"
+	                          " VALUES (?1, ?2, ?3, ?4, " SQL_BY_ADMIN_OF("?5") ")",
+	[STATEMENT_UNITS] = "SELECT id, files, attachments, " SQL_REGISTRAR " FROM unit ORDER BY id",
+	[STATEMENT_UNIT_READ] = "SELECT id, files, attachments, " SQL_REGISTRAR " FROM unit WHERE ?1 > 0 ORDER BY id LIMIT 1 OFFSET ?1 - 1",
 	[STATEMENT_FILE_INSERT] = "INSERT INTO file (hash, executable, content) VALUES (?1, ?2, ?3)"
 				  " ON CONFLICT (hash) DO NOTHING",
 	[STATEMENT_FILE_READ] = "SELECT executable, content FROM file WHERE hash = ?1"

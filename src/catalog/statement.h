@@ -29,13 +29,6 @@
 #include <sqlite3.h>
 #include <stdbool.h>
 
-/* A row of `unit`, apart from the time of its registration. */
-/* clang-format off */
-#define UNIT_COLUMNS(FIRST, NEXT) \
-	FIRST(uint64_t, id, number) NEXT(struct slice, files, name) NEXT(struct slice, attachments, name)
-struct unit_row { ROW_MEMBERS(UNIT_COLUMNS) };
-/* clang-format on */
-
 enum statement_id {
 	STATEMENT_BEGIN,
 	STATEMENT_COMMIT,

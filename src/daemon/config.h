@@ -62,6 +62,7 @@ struct config {
 	long long file_max; /* bytes */
 	bool sandbox;
 	bool sandbox_strict;
+	bool trust_all;
 	bool sandbox_image_root;
 	char *image_runtime; /* NULL: not set */
 	msec image_kept;

@@ -183,6 +183,15 @@ static void announce_people(const struct host *host)
 	arena_finish(&arena);
 }
 
+static void announce_isolation(const struct host *host)
+{
+	const char *obstacle = host->isolation.obstacle;
+	if (obstacle != NULL)
+		log_write(LOG_INFO, "node",
+		          "this node cannot isolate work, so it runs only what `admin` has registered: %s", obstacle);
+	node_set_admin_only(host->node, obstacle != NULL);
+}
+
 static void host_watch(struct host *host)
 {
 	host->node_timer = loop_timer_create(host->loop, node_due, host);
@@ -193,6 +202,7 @@ static void host_watch(struct host *host)
 		loop_timer_set(host->protect_timer, loop_now(host->loop));
 	node_set_input_room(host->node, programs_input_room(host->programs));
 	announce_people(host);
+	announce_isolation(host);
 	host->sweep_timer = loop_timer_create(host->loop, sweep_due, host);
 	host->drain_timer = loop_timer_create(host->loop, drain_over, host);
 	host->signal_watch = loop_watch_create(host->loop, host->signals, signalled, host);

@@ -149,7 +149,7 @@ extern const struct allocations_handler host_allocations_handler;
 extern const struct programs_handler host_programs_handler;
 /* Stops the node if another program has changed the catalog. Call it before using what another thread has read. */
 bool host_catalog_intact(struct host *host);
-void host_task_token_changed(void *context, uint64_t id, struct slice token, struct slice worker_job, struct slice keys, bool valid);
+void host_task_token_changed(void *context, uint64_t id, const struct task_token *token, bool valid);
 void host_transfer(void *context, struct transfer *take_transfer);
 void host_found(void *context, const struct places *places);
 void host_reader_answered(void *context, const struct reader_answer *answer);

@@ -167,17 +167,21 @@ static void task_wants(void *context, const struct job_program *program)
 	programs_want(((struct host *)context)->programs, program);
 }
 
-void host_task_token_changed(void *context, uint64_t id, struct slice token, struct slice worker_job, struct slice keys, bool valid)
+void host_task_token_changed(void *context, uint64_t id, const struct task_token *token, bool valid)
 {
+	static const enum token_role roles[] = {
+		[ACCESS_UNSET] = TOKEN_ROLE_TASK, [ACCESS_NONE] = TOKEN_ROLE_TASK, [ACCESS_VIEW] = TOKEN_ROLE_VIEW,
+		[ACCESS_READ] = TOKEN_ROLE_READ,  [ACCESS_WORK] = TOKEN_ROLE_WORK, [ACCESS_WRITE] = TOKEN_ROLE_WRITE};
 	struct node *node = ((struct host *)context)->node;
 	struct token_key key;
-	token_derive(token, &key);
-	if (valid && worker_job.size != 0)
-		node_add_worker_credential(node, &key, id, worker_job);
-	else if (valid && keys.size != 0)
-		node_add_keys_credential(node, &key, id, keys);
-	else if (valid)
-		node_add_task_credential(node, &key, id);
+	token_derive(token->text, &key);
+	if (valid && token->worker_job.size != 0)
+		node_add_worker_credential(node, &key, id, token->worker_job);
+	else if (valid && token->keys.size != 0)
+		node_add_keys_credential(node, &key, id, token->keys);
+	else if (valid) /* The number may come from a damaged file. */
+		node_add_task_credential(node, &key, id,
+		                         roles[token->access <= ACCESS_WRITE ? token->access : ACCESS_NONE]);
 	else
 		node_remove_task_credential(node, key.identity);
 }

@@ -577,7 +577,7 @@ static void handle_poll(struct exchange *exchange)
 		reply_error(exchange, ERR_DENIED, "permission denied: a worker with another scope has this id");
 		return;
 	}
-	worker->offers.of_task = credential->kind == CREDENTIAL_TASK;
+	worker->offers.of_task = credential->kind == CREDENTIAL_TASK && credential->role == TOKEN_ROLE_SCOPED_WORK;
 	memcpy(worker->identity, exchange->identity, sizeof worker->identity);
 	node_connection_authenticated(http->node, worker->connection, worker->identity);
 	mark_changed(worker); /* A new worker whose offer is refused is destroyed from there. */

@@ -381,7 +381,8 @@ bool node_credentials_pending(const struct node *node);
 bool node_connection_authenticated(struct node *node, uint64_t connection,
                                    const unsigned char identity[TOKEN_IDENTITY_SIZE]);
 /* A credential that only this node accepts, limited to one allocation, or to a step if that is 0. Removal closes its connections. */
-void node_add_task_credential(struct node *node, const struct token_key *key, uint64_t allocation);
+void node_add_task_credential(struct node *node, const struct token_key *key, uint64_t allocation,
+                              enum token_role role);
 void node_add_worker_credential(struct node *node, const struct token_key *key, uint64_t allocation, struct slice job);
 void node_add_keys_credential(struct node *node, const struct token_key *key, uint64_t allocation, struct slice prefix);
 void node_remove_task_credential(struct node *node, const unsigned char identity[TOKEN_IDENTITY_SIZE]);
@@ -497,6 +498,8 @@ bool node_return_pages(struct node *node);
 /* The node's tags, a JSON object, are these from now on, for all. ERR_LIMIT, ERR_INVALID: a member cannot have them, and keeps its own. */
 int node_tag(struct node *node, const char *tags, struct error *error);
 void node_set_isolation_level(struct node *node, enum isolation_level level);
+/* Announces that the node cannot isolate work, so that it gets only what `admin` has registered. Call it before the first turn. */
+void node_set_admin_only(struct node *node, bool is_admin_only);
 void node_set_faults(struct node *node, unsigned faults);                         /* a sum of enum node_fault */
 void node_set_fault_detail(struct node *node, const char *key, const char *text); /* a key of records/node_faults.h */
 /* The node has stopped because of this enum node_fault. Tells a few other members so, who pass it on. */

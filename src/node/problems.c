@@ -15,6 +15,7 @@
 #include "node/cluster/cluster.h"
 #include "node/jobs/jobs.h"
 #include "node/replication/replication.h"
+#include "workflow/registry/trust.h"
 
 #define LOOK_MS 1000
 #define LOOK_MIN_MS 100
@@ -171,6 +172,27 @@ static bool is_awaited(const struct node *node, const struct node_use *use)
 	return jobs_await_node(node, use) || calls_await_node(node, use->tags);
 }
 
+static void add_if_not_isolated(void *context, const struct definition *definition)
+{
+	if (trust_is_implied(definition) && !definition->pruned)
+		problem_add(context, PROBLEM_NOT_ISOLATED, definition->name,
+		            "version %u is older than release 0.11, so it is isolated only on a node with the option "
+		            "sandbox",
+		            definition->version);
+}
+
+/* Before the upgrade is complete, a new version would not be isolated either. */
+static void find_not_isolated(const struct node *node, struct problem_list *problems)
+{
+	if (machine_version(node->machine) < FEATURE_DEFAULT_ISOLATION)
+		return;
+	registry_each_newest(machine_registry(node->machine), add_if_not_isolated, problems);
+	for (const struct job *job = machine_jobs(node->machine); job != NULL; job = job->hh.next) {
+		if (!job_is_personal(job))
+			add_if_not_isolated(problems, job->definition);
+	}
+}
+
 static int find_all(struct look *look)
 {
 	struct node *node = look->node;
@@ -179,6 +201,7 @@ static int find_all(struct look *look)
 	cluster_find_problems(node, is_awaited, &look->found);
 	calls_find_problems(node, &look->found);
 	tokens_find_problems(node, &look->found);
+	find_not_isolated(node, &look->found);
 	int code = jobs_find_problems(node, since, &look->found);
 	if (code == 0)
 		code = backups_find_problems(node, &look->found);

@@ -2,6 +2,8 @@
 #ifndef CLUSTERD_QUERIES_REUSE_H
 #define CLUSTERD_QUERIES_REUSE_H
 
+#include "records/registrar.h"
+
 #include "catalog/tables/step_results.h"
 
 /* clang-format off */
@@ -14,6 +16,9 @@
 	" 'last_old_unit', (SELECT CAST(value AS INTEGER) FROM meta WHERE key = 'last_old_unit'))" REUSE_PAGE
 #define DRY_RUN_UNITS \
 	"SELECT json_object('id', id, 'files', json(files), 'attachments', json(attachments)) FROM unit ORDER BY id" REUSE_PAGE
+#define DRY_RUN_UNITS_WITH_REGISTRAR \
+	"SELECT json_object('id', id, 'files', json(files), 'attachments', json(attachments), 'registrar', " SQL_REGISTRAR ")" \
+	" FROM unit ORDER BY id" REUSE_PAGE
 #define DRY_RUN_RERUNS \
 	"SELECT json_object('workflow', workflow, 'process', process, 'time_ms', time_ms) FROM rerun" REUSE_PAGE
 #define DRY_RUN_SECRETS \

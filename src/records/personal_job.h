@@ -19,9 +19,10 @@ struct personal_job {
 	struct slice owner;
 	struct slice label;
 	struct slice settings; /* These are lines as in a job file. */
-	bool is_confined; /* A personal token has asked for it, so it never runs as root or as a node's own user. */
+	bool is_confined;      /* `admin` has not asked for it, so it never runs as root or as a node's own user. */
 	struct slice input_name;
 	struct slice envelope; /* If this is empty, the job takes over the stored input of that name. */
+	bool by_writer;        /* A `write` token has named the owner, so a node allows only its work users. */
 };
 
 static inline bool personal_name_is(struct slice name)

@@ -199,18 +199,19 @@ enum {
 	FEATURE_TLS_ONLY = 12, /* No hint names the settings require_tls and allow_plaintext_peers. */
 	FEATURE_JOB_RESULTS =
 		12, /* The allocations of a batch job, and any program for a retry, last as long as the job. */
-	FEATURE_ROTATION_TIMES = 12,  /* `meta` says when the last value was re-encrypted from each cluster secret. */
-	FEATURE_HOST_PATHS = 12,      /* The table host_path has the paths of nodes to which tasks have written. */
-	FEATURE_KEPT_REPLICAS = 12,   /* A member that leaves does not give up the replicas of its predecessors. */
-	FEATURE_JOB_PROGRAMS = 12,    /* Every server has the view job_program. */
-	FEATURE_ELECTION_GROUPS = 12, /* A free election of a group goes to the node that leads the fewest. */
-	FEATURE_KAFKA_BRIDGE = 12,    /* Deletions fill unpublished_event, and `meta` has last_old_event. */
-	FEATURE_HELD_FAILURES = 12,   /* Retention leaves failed instances; see catalog/tables/held.h. */
-	FEATURE_LASTING_KEYS = 12,    /* No count deletes a key that a user has chosen. */
-	FEATURE_SETTLED_ENDS = 12,    /* An accepted signal or start is handled, refused or reported. */
-	FEATURE_FORCED_RETRIES = 12,  /* The command `fail` names the failures that ended it, and their handlers. */
-	FEATURE_VALUE_TYPES = 12,     /* The types of a value travel beside its JSON. */
-	FEATURE_VIEW_ROLE = 12,       /* A token can have the role `view`. */
+	FEATURE_ROTATION_TIMES = 12,    /* `meta` says when the last value was re-encrypted from each cluster secret. */
+	FEATURE_HOST_PATHS = 12,        /* The table host_path has the paths of nodes to which tasks have written. */
+	FEATURE_KEPT_REPLICAS = 12,     /* A member that leaves does not give up the replicas of its predecessors. */
+	FEATURE_JOB_PROGRAMS = 12,      /* Every server has the view job_program. */
+	FEATURE_ELECTION_GROUPS = 12,   /* A free election of a group goes to the node that leads the fewest. */
+	FEATURE_KAFKA_BRIDGE = 12,      /* Deletions fill unpublished_event, and `meta` has last_old_event. */
+	FEATURE_HELD_FAILURES = 12,     /* Retention leaves failed instances; see catalog/tables/held.h. */
+	FEATURE_LASTING_KEYS = 12,      /* No count deletes a key that a user has chosen. */
+	FEATURE_SETTLED_ENDS = 12,      /* An accepted signal or start is handled, refused or reported. */
+	FEATURE_FORCED_RETRIES = 12,    /* The command `fail` names the failures that ended it, and their handlers. */
+	FEATURE_VALUE_TYPES = 12,       /* The types of a value travel beside its JSON. */
+	FEATURE_VIEW_ROLE = 12,         /* A token can have the role `view`. */
+	FEATURE_DEFAULT_ISOLATION = 12, /* A unit records its registrar, and there are `trusted` and `access`. */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

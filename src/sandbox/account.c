@@ -2,22 +2,18 @@
 #include "sandbox/internal.h"
 
 #include "net/self_contained.h"
-#include "os/file.h"
 #include "process/terminal.h"
 #include "records/capabilities.h"
 #include "records/root_daemon.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <fts.h>
 #include <grp.h>
 #include <linux/capability.h>
 #include <pwd.h>
-#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/mount.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -127,55 +123,25 @@ struct words account_start_capabilities(struct isolated *isolated)
 	return words;
 }
 
-/* Cuts `path` after the first directory that the account may not enter. Returns false if there is none. */
-static bool find_barrier(const struct isolated *isolated, char *path)
-{
-	char *slash = strchr(path + 1, '/');
-	account_borrow(isolated);
-	for (; slash != NULL; slash = strchr(slash + 1, '/')) {
-		*slash = '\0';
-		if (faccessat(AT_FDCWD, path, X_OK, AT_EACCESS) != 0)
-			break;
-		*slash = '/';
-	}
-	account_return(isolated);
-	return slash != NULL;
-}
-
-/* The account cannot enter the data directory, but programs use the absolute path of their working directory. In a
- * private mount namespace, the closed directory is therefore replaced by one that leads only there. The working
- * directory becomes a mount, so the command also cannot link a foreign file into it for the daemon to read. */
-static void open_way_to_directory(struct isolated *isolated)
-{
-	char *barrier = arena_string(&isolated->arena, slice_of(isolated->directory));
-	char *path = arena_string(&isolated->arena, slice_of(isolated->directory));
-	if (!find_barrier(isolated, barrier))
-		return;
-	mode_t mask = umask(0);
-	if (unshare(CLONE_NEWNS) != 0 || mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) != 0 ||
-	    mount("tmpfs", barrier, "tmpfs", MS_NOSUID | MS_NODEV, "mode=0755,size=64k") != 0 ||
-	    file_make_parents(AT_FDCWD, path, 0755) != 0 || mkdir(path, 0755) != 0 ||
-	    mount(".", path, NULL, MS_BIND, NULL) != 0 || chdir(path) != 0)
-		isolated_fail(isolated, errno,
-		              "cannot mount the working directory for user \"%s\" (the daemon needs CAP_SYS_ADMIN)",
-		              isolated->account.name);
-	umask(mask);
-}
-
 void account_execute(struct isolated *isolated)
 {
+	const struct account *account = &isolated->account;
 	struct start_report report = {0};
 	host_make_plan(isolated);
-	if (isolated->account.switches)
-		open_way_to_directory(isolated);
-	if (account_become(&isolated->account) != 0)
-		isolated_fail(isolated, errno, "cannot switch to user \"%s\"", isolated->account.name);
+	hiding_enter(isolated);
+	if ((isolated->request.hiding == HIDING_ALL ? account_confine(account) : account_become(account)) != 0)
+		isolated_fail(isolated, errno, "cannot switch to user \"%s\"",
+		              account->name != NULL ? account->name : "of the node");
+	if (isolated->request.is_trial)
+		_exit(0);
 	prctl(PR_SET_PDEATHSIG, SIGKILL); /* the switch has cleared it */
 	if (getppid() != isolated->parent)
 		_exit(1);
 	if (isolated->launch->terminal && (report.failure = terminal_attach()) != 0)
 		isolated_fail(isolated, report.failure, "cannot open a terminal");
+	hiding_warn_of_arguments(isolated);
 	report.failure = launch_execute(isolated->plan.argv, isolated->plan.env);
 	launch_describe(report.text, sizeof report.text, isolated->plan.argv[0], NULL, report.failure);
+	hiding_explain(isolated, &report);
 	_exit(write(isolated->report, &report, sizeof report) > 0 ? 127 : 126);
 }

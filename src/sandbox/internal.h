@@ -6,6 +6,8 @@
 #include "sandbox/layers.h"
 #include "sandbox/plan.h"
 
+#define NOBODY_ID 65534
+
 /* A file of the host of which the sandbox has a copy. */
 struct host_file {
 	const char *source;
@@ -30,7 +32,8 @@ struct isolated {
 	bool defers_profile; /* bwrap starts without its AppArmor profile; see bwrap.c */
 	const char *runtime; /* NULL: the back end is bwrap */
 	pid_t parent;
-	int report; /* a pipe to the parent, which takes a struct start_report; closing it means success */
+	struct words covers; /* These directories are covered for a command without a sandbox. */
+	int report;          /* a socket to the parent, which takes a struct start_report; closing it means success */
 	struct arena arena;
 };
 
@@ -39,6 +42,10 @@ struct isolated {
 /* Reports why the command cannot be isolated, and exits. `failure` is an errno value that is added to the text, or 0. */
 _Noreturn void isolated_fail(const struct isolated *isolated, int failure, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
+
+/* Has the parent map the ids of this process's new user namespace, which only a process outside can do. Returns false with
+ * errno set. */
+bool isolated_await_ids(const struct isolated *isolated);
 
 /* ---- account.c ---- */
 
@@ -56,6 +63,16 @@ void account_return(const struct isolated *isolated);
 struct words account_start_capabilities(struct isolated *isolated);
 /* Runs the command as the account, without a sandbox. */
 _Noreturn void account_execute(struct isolated *isolated);
+
+/* ---- hiding.c ---- */
+
+/* Enters the namespaces that `request.hiding` or the account needs. The process keeps its privileges. */
+void hiding_enter(struct isolated *isolated);
+/* Maps all ids in the user namespace of that process to themselves. Returns 0 or an errno value. */
+int hiding_map_ids(pid_t pid);
+/* These two run as the account. The first writes to stderr, and the second adds a remedy to a failed exec. */
+void hiding_warn_of_arguments(struct isolated *isolated);
+void hiding_explain(struct isolated *isolated, struct start_report *report);
 
 /* ---- personal.c ---- */
 

@@ -1,4 +1,4 @@
-/* Runs a command as another user, in a bubblewrap sandbox, or in a container of an OCI runtime.
+/* Runs a command as another user, with the node's files hidden, in a bubblewrap sandbox, or under an OCI runtime.
  *
  * The request travels in the order file of a shim or supervisor, whose launch_start calls isolation_start. The new
  * process derives a launch plan from it (plan.h). Nothing that can block, such as looking up a
@@ -81,13 +81,22 @@ struct isolation_person {
 	struct slice errors;
 };
 
+/* What a command without a sandbox is kept from; see hiding.c. A task's record has these numbers. */
+enum isolation_hiding {
+	HIDING_NONE,
+	HIDING_PATHS, /* The paths in `hidden` are covered. Root could uncover them, so this only prevents accidents. */
+	HIDING_ALL,   /* The command also has its own user namespace, and no privileges. */
+};
+
 /* Every slice and list must also be in a table of request.c. */
 struct isolation_request {
 	struct slice user; /* empty: the caller's */
 	struct isolation_person person;
 	bool sandbox;
+	enum isolation_hiding hiding;
+	bool is_trial; /* The process ends where it would execute the command. */
 	/* Not 0: the command runs beside the isolated command that has this process id, and in its sandbox. Only `user`,
-	 * `sandbox`, `cgroup`, `network` and the image apply then. */
+	 * `sandbox`, `cgroup`, `network`, the image, and `hiding` with its paths apply then. */
 	pid_t beside;
 	bool attended;        /* a user is waiting for it, and is told if it leaves processes in an image */
 	bool other_user;      /* `user` need not be that command's, so `dropped_capabilities` applies too */
@@ -103,6 +112,7 @@ struct isolation_request {
 	struct isolation_paths volume_subpaths; /* the part of each that is mounted, or empty */
 	uint32_t new_volumes;                   /* bit N: no task has used volume N yet */
 	uint32_t shared_volumes;                /* other tasks may be using it */
+	uint32_t given_volumes;                 /* Although it is shared, the user takes it over from root. */
 	uint32_t read_only_volumes;
 	uint32_t copied_volumes; /* while it is empty, it is filled from the image */
 	bool signal_alone;       /* signals go to the command, not to its process group */
@@ -111,7 +121,8 @@ struct isolation_request {
 	struct slice outputs;          /* These are the declared outputs, in the format of process/open_outputs.h. */
 	bool is_task;                  /* its parent is a supervisor, which signals it only to stop it */
 	struct isolation_paths hidden; /* absolute paths of files and directories that the sandbox must not see */
-	bool restricted;               /* `read_only` and `writable` must lie within the next two */
+	bool restricted;               /* The node has the option sandbox-strict. */
+	bool limits_paths; /* With this or `restricted`, the declared paths of the host must lie within the next two. */
 	struct isolation_paths allowed_read_only;
 	struct isolation_paths allowed_writable;
 	/* The directory of an unpacked image, with config.json and its layers. `user` is then a user of the image. */
@@ -153,6 +164,12 @@ struct isolation_request {
 	struct isolation_paths template_files; /* their contents, if the files must exist only in memory */
 };
 
+/* Whether a mount may create its missing source on the host. */
+static inline bool isolation_creates_paths(const struct isolation_request *request)
+{
+	return !request->restricted && !request->limits_paths;
+}
+
 /* Whether the command enters a task's sandbox; `request` may be NULL. Such a command is ended by killing only the process
  * that was started. Its init then kills and collects the rest, which would otherwise fall to the task's process 1. */
 bool isolation_enters_sandbox(const struct isolation_request *request);
@@ -164,6 +181,8 @@ const struct isolation_request *isolation_request_unpack(void *memory);
 pid_t isolation_sandbox_command(pid_t started);
 /* Whether that command is process 1 of its sandbox. */
 bool isolation_runs_process_one(pid_t started);
+/* Tries HIDING_ALL in a new process. Returns why it fails, or NULL. The next isolation_start overwrites the text. */
+const char *isolation_hiding_obstacle(void);
 /* Why this process cannot start sandboxes, or sandboxes with an image; NULL if it can. They take a few milliseconds. */
 const char *isolation_sandbox_obstacle(void);
 const char *isolation_image_obstacle(const struct isolation_runtime *runtime);

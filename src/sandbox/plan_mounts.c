@@ -162,7 +162,8 @@ static void share_declared(struct planner *planner, const char *name, const char
 	int descriptor = planner->view->open(planner->view, name, true, &real);
 	if (descriptor < 0)
 		plan_fail(failure, -descriptor, "cannot open the %s path %s", setting, name);
-	else if (request->restricted && !is_allowed(planner, real, &request->allowed_writable) &&
+	else if ((request->restricted || request->limits_paths) &&
+	         !is_allowed(planner, real, &request->allowed_writable) &&
 	         (writable || !is_allowed(planner, real, &request->allowed_read_only)))
 		plan_fail(failure, 0, "this node does not allow the %s path %s; see its option sandbox-%s", setting,
 		          real, writable ? "writable" : "read-only");
@@ -619,7 +620,8 @@ void plan_check_paths(const struct isolation_request *request, const struct file
 	for (size_t i = 0; i < request->mount_sources.count; i++) {
 		const struct isolation_mount *mount = &request->mounts[i];
 		const char *source = request->mount_sources.all[i].data;
-		bool will_be_created = mount->create && !request->restricted && view_real(view, source) == NULL;
+		bool will_be_created = mount->create && isolation_creates_paths(request) &&
+		                       view_real(view, source) == NULL;
 		if (mount->from == ISOLATION_FROM_HOST && !will_be_created)
 			share_declared(&planner, source, NULL, mount->writable);
 	}

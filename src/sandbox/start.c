@@ -10,11 +10,14 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #define START_SECONDS 30
-#define REPORT 3 /* the first descriptor after the standard ones */
+#define REPORT 3       /* the first descriptor after the standard ones */
+#define WANTS_IDS (-1) /* A report with this failure asks the parent for hiding_map_ids. */
 #define PREFIX "could not be isolated: "
 
 static struct start_report last_report;
@@ -37,6 +40,24 @@ void isolated_fail(const struct isolated *isolated, int failure, const char *for
 	if (!fits)
 		memcpy(report.text + sizeof report.text - sizeof "...", "...", sizeof "...");
 	_exit(write(isolated->report, &report, sizeof report) > 0 ? 127 : 126);
+}
+
+bool isolated_await_ids(const struct isolated *isolated)
+{
+	const struct start_report report = {.failure = WANTS_IDS};
+	int failure = EPIPE;
+	if (write(isolated->report, &report, sizeof report) < 0 || read(isolated->report, &failure, sizeof failure) < 0)
+		return false;
+	errno = failure;
+	return failure == 0;
+}
+
+static _Noreturn void try_hiding(struct isolated *isolated)
+{
+	prctl(PR_SET_DUMPABLE, 1); /* Otherwise it could not map its own ids. */
+	isolated->account = (struct account){
+		.name = "nobody", .switches = geteuid() == 0, .uid = NOBODY_ID, .gid = NOBODY_ID};
+	account_execute(isolated);
 }
 
 static void join_cgroup(const char *path)
@@ -64,6 +85,8 @@ static _Noreturn void isolate(const struct launch *launch, pid_t parent, int rep
 	isolated.directory = directory;
 	if (isolated.request.cgroup.size != 0)
 		join_cgroup(isolated.request.cgroup.data);
+	if (isolated.request.is_trial)
+		try_hiding(&isolated);
 	if (isolated.request.person.is_set)
 		personal_execute(&isolated);
 	if (isolated.request.image.size != 0)
@@ -71,9 +94,10 @@ static _Noreturn void isolate(const struct launch *launch, pid_t parent, int rep
 	else
 		account_find(&isolated);
 	account_give_pipes(&isolated);
-	if (isolated.request.beside == 0)
+	if (isolated.request.beside == 0) {
 		account_give_directory(&isolated);
-	volumes_give(&isolated);
+		volumes_give(&isolated);
+	}
 	if (isolated.request.sandbox)
 		sandbox_run(&isolated);
 	account_execute(&isolated);
@@ -101,6 +125,8 @@ static int await_report(pid_t pid, int report, const struct isolation_person *pe
 	}
 	if (read(report, &last_report, sizeof last_report) != (ssize_t)sizeof last_report)
 		return 0;
+	if (last_report.failure == WANTS_IDS)
+		return WANTS_IDS;
 	last_report.text[sizeof last_report.text - 1] = '\0';
 	/* It exits next. The caller collects it, and can then remove its cgroup. */
 	waitid(P_PID, (id_t)pid, &(siginfo_t){0}, WEXITED | WNOWAIT);
@@ -111,7 +137,7 @@ pid_t isolation_start(const struct launch *launch, int *ret_failure)
 {
 	int report[2];
 	pid_t parent = getpid();
-	if (pipe2(report, O_CLOEXEC) != 0) {
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, report) != 0) {
 		*ret_failure = errno;
 		return -1;
 	}
@@ -121,6 +147,29 @@ pid_t isolation_start(const struct launch *launch, int *ret_failure)
 	int failure = errno;
 	close(report[1]);
 	*ret_failure = pid < 0 ? failure : await_report(pid, report[0], &launch->isolation->person);
+	if (*ret_failure == WANTS_IDS) {
+		failure = hiding_map_ids(pid);
+		send(report[0], &failure, sizeof failure, MSG_NOSIGNAL);
+		*ret_failure = await_report(pid, report[0], &launch->isolation->person);
+	}
 	close(report[0]);
 	return pid;
+}
+
+const char *isolation_hiding_obstacle(void)
+{
+	static const struct slice hidden = {"/dev", sizeof "/dev" - 1};
+	const struct isolation_request request = {
+		.hiding = HIDING_ALL, .is_trial = true, .search = SLICE(""), .hidden = {&hidden, 1}};
+	char *const nothing[] = {NULL};
+	const struct launch launch = {nothing, nothing, "/", -1, {-1, -1, -1}, .isolation = &request};
+	int failure, status = 0;
+	pid_t pid = isolation_start(&launch, &failure);
+	while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
+		continue;
+	if (failure == 0)
+		return status == 0 ? NULL : "a process that creates namespaces is killed";
+	if (namespaces_restriction() != NULL)
+		return namespaces_restriction();
+	return pid < 0 ? strerror(failure) : last_report.text + strlen(PREFIX);
 }

@@ -222,10 +222,13 @@ static void prepare(struct isolated *isolated, size_t index)
 	/* Several tasks may have been told that a shared volume is new. */
 	bool is_new = (request->new_volumes >> index & 1) != 0 &&
 	              (!shared || (status.st_uid == geteuid() && (status.st_mode & 07777) == UNTOUCHED_MODE));
+	/* Until the node had a work user, its sandboxes ran as `nobody`. */
+	bool is_given = (request->given_volumes >> index & 1) != 0 &&
+	                (status.st_uid == 0 || status.st_uid == NOBODY_ID);
 	if (request->image.size != 0)
 		imitate_image(isolated, index, volume, is_new);
 	/* A task that runs as root may have given its files to another user on purpose. */
-	if (account->switches && account->uid != 0 && (!shared || is_new) && fstat(volume, &status) == 0 &&
+	if (account->switches && account->uid != 0 && (!shared || is_new || is_given) && fstat(volume, &status) == 0 &&
 	    status.st_uid != account->uid)
 		volume_give(isolated, path);
 	close(volume);
@@ -280,7 +283,7 @@ void volumes_give(struct isolated *isolated)
 		if (i < request->volume_subpaths.count && request->volume_subpaths.all[i].size != 0)
 			create_subpath(isolated, path, request->volume_subpaths.all[i].data);
 	}
-	for (size_t i = 0; i < request->mount_sources.count && !request->restricted; i++) {
+	for (size_t i = 0; i < request->mount_sources.count && isolation_creates_paths(request); i++) {
 		if (request->mounts[i].from == ISOLATION_FROM_HOST && request->mounts[i].create)
 			create_on_host(isolated, request->mount_sources.all[i].data);
 	}

@@ -2,8 +2,8 @@
 # What isolation adds to the start of a step.
 #   sandbox.sh CLUSTERD CLUSTERCTL [STEPS [RUNS]]
 #
-# One node runs `true` STEPS times, one step after the other: without isolation, in a sandbox and, under root, as
-# another user. It prints the elapsed time and the CPU time of the child processes for each step. The best run counts.
+# One node runs `true` STEPS times, one step after the other: trusted, with the default isolation, in a sandbox
+# and, under root, as another user. It prints the elapsed time and the CPU time of the child processes for each step. The best run counts.
 # shellcheck disable=SC2034,SC2154 # variables of the sourced file
 CLUSTERD=$1 CLUSTERCTL=$2
 steps=${3:-200} runs=${4:-3}
@@ -17,7 +17,7 @@ children_us() { # A shim's time counts once it has exited.
 }
 
 start_node --exec-slots 1
-settings=('sandbox = false' 'sandbox = true')
+settings=('trusted = true' 'sandbox = false' 'sandbox = true')
 [ "$(id -u)" != 0 ] || settings+=('user = "nobody"')
 for _ in $(seq "$runs"); do
 	for setting in "${settings[@]}"; do
@@ -31,6 +31,6 @@ done
 for setting in "${settings[@]}"; do
 	awk -F: -v setting="$setting" -v steps="$steps" '
 		$1 == setting { if (!time || $2 < time) time = $2; if (!cpu || $3 < cpu) cpu = $3 }
-		END { printf "%-16s %5.1f ms, %5.1f ms of CPU\n", setting, time / steps / 1000, cpu / steps / 1000 }' "$work/runs"
+		END { printf "%-16s %5.1f ms, %5.2f ms of CPU\n", setting, time / steps / 1000, cpu / steps / 1000 }' "$work/runs"
 done
 stop_node

@@ -5,7 +5,6 @@
 #include "base/buffer.h"
 #include "workflow/jobs/job.h" /* INGRESS_JOB */
 
-#define ISSUER_JOB "clusterd_issuer"
 #define INGRESS_HEALTH_PATH "/.well-known/clusterd/health" /* for load balancers */
 #define INGRESS_ALIVE_PATH \
 	"/.well-known/clusterd/alive" /* for the job's check, since a node that is cut off must go on */
@@ -29,6 +28,7 @@ struct ingress_jobs {
 	const char *front;      /* the JSON object for caddy_write_front, which also has `program` */
 	const char *check_job;  /* the name of the job that reports problems */
 	bool has_issuer;
+	bool has_trust; /* The cluster knows the setting `trusted`. */
 };
 void ingress_write_jobs(const struct ingress_jobs *jobs, struct buffer *out);
 

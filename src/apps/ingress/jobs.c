@@ -1,4 +1,4 @@
-/* Writes the jobs of the ingress. Each runs `clusterctl ingress task`, which needs the node's socket, and so no sandbox. */
+/* Writes the jobs of the ingress. Each runs `clusterctl ingress task`, which needs the node's socket, and so must be trusted. */
 #include "apps/ingress/caddy.h"
 
 #include "apps/job_text.h"
@@ -15,6 +15,8 @@ static struct job_text *begin(const struct ingress_jobs *jobs, const char *name,
 	if (json_count(slice_of(jobs->nodes)) > 0)
 		job_text_set(job, "nodes", "%s", jobs->nodes);
 	job_text_set(job, "sandbox", "false");
+	if (jobs->has_trust)
+		job_text_set(job, "trusted", "true");
 	return job;
 }
 

@@ -2,20 +2,25 @@
 #include "catalog/catalog.h"
 #include "catalog/statement.h"
 
-int catalog_unit_insert(struct catalog *catalog, uint64_t id, struct slice files, struct slice attachments, msec now)
+int catalog_unit_insert(struct catalog *catalog, const struct catalog_unit *unit, msec now)
 {
-	const struct unit_row *row = &(struct unit_row){.id = id, .files = files, .attachments = attachments};
-	return STATEMENT_RUN(catalog, STATEMENT_UNIT_INSERT, sql_number(now), ROW_VALUES(UNIT_COLUMNS));
+	return STATEMENT_RUN(catalog, STATEMENT_UNIT_INSERT, sql_number(unit->id), sql_name(unit->files),
+	                     sql_name(unit->attachments), sql_number(now), sql_number(unit->registrar));
 }
 
-int catalog_units(struct catalog *catalog,
-                  int (*each)(void *context, uint64_t id, struct slice files, struct slice attachments), void *context)
+static struct catalog_unit unit_of(sqlite3_stmt *row)
+{
+	return (struct catalog_unit){(uint64_t)column_number(row, 0), column_bytes(row, 1), column_bytes(row, 2),
+	                             (enum registrar)column_number(row, 3)};
+}
+
+int catalog_units(struct catalog *catalog, int (*each)(void *context, const struct catalog_unit *unit), void *context)
 {
 	sqlite3_stmt *statement = NULL;
 	int result = statement_get(catalog, STATEMENT_UNITS, &statement);
 	while (statement_next(catalog, statement, &result)) {
-		ROW_READ(struct unit_row, UNIT_COLUMNS);
-		result = each(context, row.id, row.files, row.attachments);
+		const struct catalog_unit unit = unit_of(statement);
+		result = each(context, &unit);
 	}
 	return result;
 }
@@ -26,7 +31,8 @@ static void take_text(struct buffer *buffer, struct slice text)
 	buffer_append_slice(buffer, text);
 }
 
-int catalog_unit_read(struct catalog *catalog, uint64_t number, struct buffer *ret_files, struct buffer *ret_attachments)
+int catalog_unit_read(struct catalog *catalog, uint64_t number, struct buffer *ret_files,
+                      struct buffer *ret_attachments, enum registrar *ret_registrar)
 {
 	sqlite3_stmt *statement;
 	int result = STATEMENT_BIND(catalog, STATEMENT_UNIT_READ, &statement, sql_number(number));
@@ -34,9 +40,11 @@ int catalog_unit_read(struct catalog *catalog, uint64_t number, struct buffer *r
 		return result;
 	result = statement_row(catalog, statement);
 	if (result == 1) {
-		ROW_READ(struct unit_row, UNIT_COLUMNS);
+		const struct catalog_unit row = unit_of(statement);
 		take_text(ret_files, row.files);
 		take_text(ret_attachments, row.attachments);
+		if (ret_registrar != NULL)
+			*ret_registrar = row.registrar;
 	}
 	statement_end(statement);
 	if (result == 0)

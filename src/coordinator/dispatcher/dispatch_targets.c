@@ -38,6 +38,8 @@ bool dispatch_site_suits(const struct place_site *site, const struct definition 
 	if (isolation_asks_for_sandbox(isolation) &&
 	    site_has(site, isolation->image.name.size != 0 ? SLICE(TAG_NO_IMAGES) : SLICE(TAG_NO_SANDBOX)))
 		return false;
+	if (isolation_is_required(isolation) && site_has(site, SLICE(TAG_NO_ISOLATION)))
+		return false;
 	return dispatch_site_matches(site, process);
 }
 

@@ -144,6 +144,8 @@ static const struct kind {
 		"Replace the certificate of a node's HTTP address."},
 	[PROBLEM_TOKEN_EXPIRING] = {"token_expiring", true, true,
 		"Give its users a new token from `clusterctl token create`. Then run: clusterctl token revoke $W"},
+	[PROBLEM_NOT_ISOLATED] = {"not_isolated", false, true,
+		"Register, deploy or configure $S again, even unchanged. If it needs the rights of its node, add `trusted = true`."},
 	[PROBLEM_BACKUP_MISSING] = {"backup_missing", false, false,
 		"Configure backups, which also takes the first one. See: clusterctl backup configure --help"},
 	[PROBLEM_CLUSTER_PAUSED] = {"cluster_paused", false, false,

@@ -214,6 +214,8 @@ static void write_excluding_tag(struct buffer *out, struct slice tag)
 	if (slice_is(tag, TAG_NO_IMAGES) || slice_is(tag, TAG_NO_SANDBOX))
 		buffer_format(out, "isolation: cannot run %s; the node's log says why",
 		              slice_is(tag, TAG_NO_IMAGES) ? "images" : "sandboxes");
+	else if (slice_is(tag, TAG_NO_ISOLATION))
+		buffer_append_string(out, "isolation: runs only what `admin` has registered; `doctor` says why");
 	else if (slice_is(tag, TAG_NO_INBOUND))
 		buffer_append_string(out,
 		                     "outbound only: `ports`, `network` and `group` need incoming connections");

@@ -83,7 +83,9 @@ static int store_unit(struct machine *machine, const Log__Entry *command, const 
 	buffer_clear(text);
 	files_print(command, text);
 	attachments_print(command, registration, &attachments);
-	code = catalog_unit_insert(machine->catalog, unit, buffer_slice(text), buffer_slice(&attachments), machine->now);
+	const struct catalog_unit stored = {unit, buffer_slice(text), buffer_slice(&attachments),
+	                                    (enum registrar)command->register_->registrar};
+	code = catalog_unit_insert(machine->catalog, &stored, machine->now);
 	buffer_finish(&attachments);
 	if (code == 0)
 		code = attachments_store(machine, command);
@@ -123,8 +125,9 @@ int register_command(struct machine *machine, const Log__Entry *command, bool dr
 		attachments[i] = (struct attachment){to_slice(command->register_->attachments[i]->path),
 		                                     to_slice(command->register_->attachments[i]->hash),
 		                                     to_slice(command->register_->attachments[i]->content)};
-	int code = registry_register_as(machine->registry, machine->version, command_is_apply(command), files, file_count,
-	                                attachments, attachment_count, dry_run, ret_registration, diagnostics, error);
+	int code = registry_register_as(machine->registry, machine->version, command_is_apply(command),
+	                                (enum registrar)command->register_->registrar, files, file_count, attachments,
+	                                attachment_count, dry_run, ret_registration, diagnostics, error);
 	mem_free(attachments);
 	mem_free(files);
 	return code;
@@ -218,8 +221,11 @@ static int version_of_unit(const struct machine *machine, uint64_t unit, uint64_
 	return code;
 }
 
-static int unit_loaded(void *context, uint64_t id, struct slice files_json, struct slice attachments_json)
+static int unit_loaded(void *context, const struct catalog_unit *unit)
 {
+	uint64_t id = unit->id;
+	struct slice files_json = unit->files;
+	struct slice attachments_json = unit->attachments;
 	struct loading *loading = context;
 	uint64_t version;
 	int code = version_of_unit(loading->machine, id, &version);
@@ -250,8 +256,8 @@ static int unit_loaded(void *context, uint64_t id, struct slice files_json, stru
 		arena_finish(&arena);
 		return 0;
 	}
-	code = registry_load_unit(loading->machine->registry, version, files, file_count, attachments, attachment_count,
-	                          &registration, &diagnostics, loading->error);
+	code = registry_load_unit(loading->machine->registry, version, unit->registrar, files, file_count, attachments,
+	                          attachment_count, &registration, &diagnostics, loading->error);
 	if (code == 0)
 		registration_finish(&registration);
 	else
@@ -314,7 +320,7 @@ static bool is_list(struct slice json)
 }
 
 int machine_supply_unit(struct machine *machine, struct slice files, struct slice attachments, bool is_new,
-                        struct error *error)
+                        enum registrar registrar, struct error *error)
 {
 	struct loading loading = {machine, error};
 	if (!is_list(files) || !is_list(attachments))
@@ -324,13 +330,14 @@ int machine_supply_unit(struct machine *machine, struct slice files, struct slic
 		return code;
 	if (is_new && machine->first_new_unit == 0)
 		machine->first_new_unit = machine->next_unit;
-	code = unit_loaded(&loading, machine->next_unit, json_trim(files), json_trim(attachments));
+	const struct catalog_unit unit = {machine->next_unit, json_trim(files), json_trim(attachments), registrar};
+	code = unit_loaded(&loading, &unit);
 	if (code != 0) {
 		struct error ignored;
 		machine_commit(machine, &ignored);
 		return error->code = ERR_INVALID; /* the text has the compiler's messages */
 	}
-	code = catalog_unit_insert(machine->catalog, machine->next_unit, files, attachments, 0);
+	code = catalog_unit_insert(machine->catalog, &unit, 0);
 	if (code != 0)
 		return error_set(error, code, "%s", catalog_error(machine->catalog));
 	machine->next_unit++;

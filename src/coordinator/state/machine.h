@@ -287,7 +287,7 @@ uint64_t machine_unit_count(const struct machine *machine);
 bool machine_unit_is_new(const struct machine *machine, uint64_t unit);
 /* Registers the next unit, with the texts of its row (catalog_unit_read); in a transaction of its own. ERR_INVALID: it cannot be. */
 int machine_supply_unit(struct machine *machine, struct slice files, struct slice attachments, bool is_new,
-                        struct error *error);
+                        enum registrar registrar, struct error *error);
 int machine_supply_file(struct machine *machine, struct slice hash, bool executable, struct slice content,
                         struct error *error);
 /* The registry, which outlives the machine; nothing else than to destroy the machine may follow. */

@@ -13,8 +13,9 @@
 #include "workflow/jobs/backup_jobs.h"
 
 #define IDENTITY_SIZE 16 /* The value of a token's part has the envelope of its key after this. */
-#define REGISTRATION_OF(part) \
-	ENTRY_REGISTER(.files = LOG_ONE(&LOG_SOURCE_FILE(.path = (part)->name, .text = (part)->value)), .n_files = 1)
+#define REGISTRATION_OF(part)                                                                                         \
+	ENTRY_REGISTER(.files = LOG_ONE(&LOG_SOURCE_FILE(.path = (part)->name, .text = (part)->value)), .n_files = 1, \
+	               .registrar = (part)->registrar)
 
 struct token_count {
 	msec now;

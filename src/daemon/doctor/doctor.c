@@ -202,6 +202,8 @@ static void on_examine(void *context)
 	work->runtime = mem_format("%.*s", SLICE_ARGS(runtime.program));
 	work->examination.runtime = (struct isolation_runtime){slice_of(work->runtime), runtime.required};
 	work->examination.has_cgroup_limits = doctor->options.config->cgroup_limits;
+	work->examination.hiding_obstacle = node_isolation_obstacle(doctor->options.config);
+	work->examination.trusts_all = doctor->options.config->trust_all;
 	task_trial_init(&work->examination.task, doctor->options.config, doctor->options.address);
 	doctor->waiting.count = 0;
 	doctor->busy = true;

@@ -302,6 +302,19 @@ static void judge_shared_manifests(struct verdict *verdict)
 	judge_images(verdict);
 }
 
+static void judge_isolation(struct verdict *verdict)
+{
+	const struct examination *examination = verdict->findings->examination;
+	if (examination->trusts_all)
+		lacks(verdict, "the node has the option trust-all", NULL);
+	lacks(verdict, examination->hiding_obstacle, NULL);
+	if (examination->hiding_obstacle != NULL)
+		lacks(verdict,
+		      "to run what `write` has registered, allow user and mount namespaces or set trust-all, and "
+		      "restart the node",
+		      NULL);
+}
+
 static void judge_containers(struct verdict *verdict)
 {
 	if (geteuid() != 0)
@@ -389,6 +402,7 @@ static const struct {
 	const char *name;
 	void (*judge)(struct verdict *verdict);
 } features[] = {
+	{"isolation", judge_isolation},
 	{"sandboxes", judge_sandboxes},
 	{"images", judge_images},
 	{"shared_manifests", judge_shared_manifests},

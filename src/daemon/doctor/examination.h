@@ -15,6 +15,8 @@ struct examination {
 	/* From the caller */
 	struct isolation_runtime runtime; /* its text ends with a NUL */
 	bool has_cgroup_limits;
+	const char *hiding_obstacle; /* See node_isolation_obstacle. */
+	bool trusts_all;
 	struct task_trial task;
 
 	struct router_trial networks;

@@ -334,7 +334,7 @@ static int start(struct guest *guest, const Clusterd__Wire__BeginExec *body, con
 	int pid;
 	int code = allocations_find_process(guests->allocations, body->allocation, directory, sizeof directory, &pid, error);
 	if (code == 0)
-		code = allocations_find_isolation(guests->allocations, body->allocation, &isolation, error);
+		code = allocations_find_isolation(guests->allocations, body->allocation, &arena, &isolation, error);
 	if (code == 0)
 		code = allocations_adjust_isolation(guests->allocations, slice_of(command->user),
 		                                    slice_of(command->directory), &isolation, error);

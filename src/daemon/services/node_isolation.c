@@ -3,10 +3,15 @@
 
 #include "base/memory.h"
 #include "daemon/services/volume_service.h"
+#include "executor/tasks/volume_files.h"
 #include "net/secret_file.h"
+#include "os/file.h"
 #include "records/root_daemon.h"
 
+#include <fcntl.h>
 #include <limits.h>
+#include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 /* Each value of a repeated option is followed by a NUL. */
@@ -23,8 +28,8 @@ static struct isolation_paths values_of(const struct buffer *option, struct aren
 
 static int check_paths(const struct config *config, const struct buffer *option, const char *name, struct error *error)
 {
-	if (option->size != 0 && !config->sandbox_strict)
-		return error_set(error, ERR_INVALID, "%s has no effect without sandbox-strict", name);
+	if (option->size != 0 && config->trust_all)
+		return error_set(error, ERR_INVALID, "%s has no effect with trust-all", name);
 	for (size_t at = 0; at < option->size; at += strlen(option->data + at) + 1) {
 		if (option->data[at] != '/')
 			return error_set(error, ERR_INVALID, "%s must be an absolute path, not \"%s\"", name,
@@ -41,6 +46,8 @@ int node_isolation_check(const struct config *config, struct error *error)
 			return error_set(error, ERR_INVALID,
 			                 "sandbox-user must name a user other than root, not \"%s\"", users->data + at);
 	}
+	if (config->trust_all && config->sandbox_strict)
+		return error_set(error, ERR_INVALID, "trust-all and sandbox-strict exclude each other");
 	if (config->sandbox_image_root && !config->sandbox_strict)
 		return error_set(error, ERR_INVALID, "sandbox-image-root has no effect without sandbox-strict");
 	const char *runtime = config->image_runtime;
@@ -73,24 +80,72 @@ struct isolation_runtime node_isolation_runtime(const struct config *config)
 	return (struct isolation_runtime){slice_of(named != NULL ? named : "runc"), named != NULL};
 }
 
+const char *node_isolation_obstacle(const struct config *config)
+{
+	static char obstacle[256];
+	static bool has_tried;
+	if (!has_tried && !config->trust_all && !config->sandbox_strict) {
+		const char *text = isolation_hiding_obstacle();
+		snprintf(obstacle, sizeof obstacle, "%s", text != NULL ? text : "");
+		has_tried = true;
+	}
+	return obstacle[0] != '\0' ? obstacle : NULL;
+}
+
+/* The directory has the user's own secret and saved contexts. */
+static char *own_configuration(void)
+{
+	char *path = secret_file_own();
+	if (path != NULL)
+		*strrchr(path, '/') = '\0';
+	return path;
+}
+
+/* The daemon's user cannot create later what it cannot create now, so an error does no harm. */
+void node_isolation_create_hidden(const struct config *config)
+{
+	if (config->trust_all || node_isolation_obstacle(config) != NULL)
+		return;
+	char *directory = volume_directory_of(config);
+	char *volume = mem_format("%s/-", directory);
+	char *own = geteuid() != 0 ? own_configuration() : NULL; /* Root's is closed to the work user anyway. */
+	volume_make_parents(volume, NULL);
+	if (own != NULL && file_make_parents(AT_FDCWD, own, 0700) == 0)
+		mkdir(own, 0700);
+	mem_free(own);
+	mem_free(volume);
+	mem_free(directory);
+}
+
 struct isolation_policy node_isolation_policy(const struct config *config, struct arena *arena)
 {
 	char *own_secret = config->secret_file == NULL ? secret_file_own() : NULL;
 	char *directory = volume_directory_of(config);
 	char *volumes = mem_format("%s/.", directory); /* in this form, it is hidden only if it exists */
+	char *own = own_configuration();
 	const char *const paths[] = {config->data_dir, config->secret_file, own_secret,
 	                             config->tls_key,  config->config_file, volumes};
-	struct slice *hidden = arena_alloc(arena, sizeof paths / sizeof *paths * sizeof *hidden);
+	struct slice *hidden = arena_alloc(arena, (sizeof paths / sizeof *paths + 2) * sizeof *hidden);
 	size_t count = 0;
 	for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
 		if (paths[i] != NULL)
 			hidden[count++] = absolute(paths[i], arena);
 	}
+	size_t unrecorded_hidden = count;
+	hidden[count++] = SLICE("/etc/clusterd/.");
+	if (own != NULL) {
+		char *existing = mem_format("%s/.", own);
+		hidden[count++] = absolute(existing, arena);
+		mem_free(existing);
+	}
+	mem_free(own);
 	mem_free(volumes);
 	mem_free(directory);
 	mem_free(own_secret);
 	struct isolation_paths users = values_of(&config->sandbox_users, arena);
 	return (struct isolation_policy){
+		.distrusts = !config->trust_all,
+		.obstacle = node_isolation_obstacle(config),
 		.sandbox = config->sandbox,
 		.strict = config->sandbox_strict,
 		.users = users.all,
@@ -98,6 +153,7 @@ struct isolation_policy node_isolation_policy(const struct config *config, struc
 		.read_only = values_of(&config->sandbox_read_only, arena),
 		.writable = values_of(&config->sandbox_writable, arena),
 		.hidden = {hidden, count},
+		.unrecorded_hidden = unrecorded_hidden,
 		.image_root = config->sandbox_image_root,
 		.runtime = node_isolation_runtime(config),
 		.dns = slice_of(config->dns != NULL ? config->dns : ""),

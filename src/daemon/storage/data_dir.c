@@ -181,7 +181,7 @@ static int fit_role(const struct config *config, struct data_dir *data, const ch
 		                 "%s is a server's data directory and cannot be used by an agent; remove the server "
 		                 "from the cluster, then delete the directory",
 		                 config->data_dir);
-	bool fetched = !served && catalog_unit_read(data->catalog, 1, &files, &attachments) == 0;
+	bool fetched = !served && catalog_unit_read(data->catalog, 1, &files, &attachments, NULL) == 0;
 	if (!served && catalog_nodes(data->catalog, note_any, &fetched) != 0)
 		code = error_set(error, ERR_IO, "%s: %s", path, catalog_error(data->catalog));
 	buffer_finish(&files);

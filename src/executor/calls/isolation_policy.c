@@ -9,12 +9,34 @@
 static bool is_sandboxed(const struct isolation_policy *policy, const struct isolation_settings *settings)
 {
 	return policy->strict || isolation_asks_for_sandbox(settings) ||
-	       (policy->sandbox && settings->sandbox == SANDBOX_UNSET);
+	       (policy->sandbox && settings->sandbox == SANDBOX_UNSET && !settings->trusted);
+}
+
+static bool is_of_writer(const struct isolation_policy *policy, const struct isolation_settings *settings)
+{
+	return policy->distrusts && settings->registrar == REGISTRAR_WRITER;
+}
+
+/* What the work is kept from if it has no sandbox. */
+static enum isolation_hiding hiding_of(const struct isolation_policy *policy, const struct isolation_settings *settings)
+{
+	if (!policy->distrusts || policy->obstacle != NULL || settings->registrar == REGISTRAR_UNRECORDED ||
+	    settings->trusted)
+		return HIDING_NONE;
+	bool stays_root = geteuid() == 0 && policy->user_count == 0 && settings->registrar == REGISTRAR_ADMIN &&
+	                  (settings->user.size == 0 || slice_is(settings->user, "root"));
+	return stays_root ? HIDING_PATHS : HIDING_ALL;
+}
+
+bool isolation_is_requested(const struct isolation_policy *policy, const struct isolation_settings *settings)
+{
+	return settings->user.size != 0 || is_sandboxed(policy, settings);
 }
 
 bool isolation_applies(const struct isolation_policy *policy, const struct isolation_settings *settings)
 {
-	return settings->user.size != 0 || is_sandboxed(policy, settings);
+	return isolation_is_requested(policy, settings) || hiding_of(policy, settings) != HIDING_NONE ||
+	       is_of_writer(policy, settings);
 }
 
 static struct slice default_user(const struct isolation_policy *policy)
@@ -29,6 +51,11 @@ static bool allows_user(const struct isolation_policy *policy, struct slice user
 			return true;
 	}
 	return slice_equal(default_user(policy), user);
+}
+
+bool isolation_allows_writer(const struct isolation_policy *policy, struct slice user)
+{
+	return !policy->distrusts || geteuid() != 0 || allows_user(policy, user) || slice_is(user, "nobody");
 }
 
 _Static_assert(CONTAINER_MOUNTS_MAX == ISOLATION_MOUNTS_MAX && CONTAINER_ULIMITS == ISOLATION_ULIMITS,
@@ -89,6 +116,38 @@ static void plan_image(const struct isolation_policy *policy, const struct isola
 #define LOOSENS(type, name, refusal) ((refusal)[0] != '\0' && container->confinement.name != 0) ||
 #define REFUSAL(type, name, refusal) refusal
 
+static int check_writer(const struct isolation_policy *policy, const struct isolation_settings *settings,
+                        struct error *error)
+{
+	const struct container_settings *container = &settings->container;
+	if (settings->trusted)
+		return error_set(error, ERR_DENIED, "only `admin` can set the `env` of a trusted process in `with`");
+	if (policy->obstacle != NULL && !is_sandboxed(policy, settings))
+		return error_set(error, ERR_DENIED,
+		                 "this node cannot isolate work (%s), so it runs only what `admin` has registered; "
+		                 "allow namespaces, or set its option trust-all",
+		                 policy->obstacle);
+	if (settings->image.name.size == 0 && settings->user.size != 0 &&
+	    !isolation_allows_writer(policy, settings->user))
+		return error_set(error, ERR_DENIED,
+		                 "this node allows the user \"%.*s\" only in what `admin` has registered; see its "
+		                 "option sandbox-user",
+		                 SLICE_ARGS(settings->user));
+	if (geteuid() == 0 && (CONFINEMENT_SETTINGS(LOOSENS) false))
+		return error_set(error, ERR_DENIED,
+		                 "this node runs as root, so it allows no %sunless `admin` has registered the job",
+		                 CONFINEMENT_SETTINGS(REFUSAL));
+	return 0;
+}
+
+static struct isolation_paths hidden_from(const struct isolation_policy *policy,
+                                          const struct isolation_settings *settings)
+{
+	return settings->registrar == REGISTRAR_UNRECORDED
+	               ? (struct isolation_paths){policy->hidden.all, policy->unrecorded_hidden}
+	               : policy->hidden;
+}
+
 int isolation_choose(const struct isolation_policy *policy, const struct isolation_settings *settings,
                      struct arena *arena, struct isolation_request *ret_request, struct error *error)
 {
@@ -97,9 +156,10 @@ int isolation_choose(const struct isolation_policy *policy, const struct isolati
 	bool image = settings->image.name.size != 0;
 	if (image && (policy->images == NULL || image_hash(&settings->image).size == 0))
 		return error_set(error, ERR_DENIED, "only a node can run a process that has an `image`");
-	if (policy->strict && settings->sandbox == SANDBOX_OFF)
+	if (policy->strict && (settings->sandbox == SANDBOX_OFF || settings->trusted))
 		return error_set(error, ERR_DENIED,
-		                 "`sandbox = false` is not allowed on this node, which has the option sandbox-strict");
+		                 "`%s` is not allowed on this node, which has the option sandbox-strict",
+		                 settings->trusted ? "trusted = true" : "sandbox = false");
 	if (policy->strict && !image && settings->user.size != 0 && !allows_user(policy, settings->user))
 		return error_set(error, ERR_DENIED,
 		                 "this node does not allow the user \"%.*s\"; see its option sandbox-user",
@@ -108,8 +168,15 @@ int isolation_choose(const struct isolation_policy *policy, const struct isolati
 		return error_set(error, ERR_DENIED,
 		                 "this node has the option sandbox-strict, which allows no %s`ulimits` or `sysctls`",
 		                 CONFINEMENT_SETTINGS(REFUSAL));
+	if (is_of_writer(policy, settings) && check_writer(policy, settings, error) != 0)
+		return ERR_DENIED;
 	if (!is_sandboxed(policy, settings)) {
-		*ret_request = (struct isolation_request){.user = settings->user};
+		enum isolation_hiding hiding = hiding_of(policy, settings);
+		bool has_work_user = hiding == HIDING_ALL && settings->user.size == 0 && geteuid() == 0;
+		*ret_request = (struct isolation_request){.user = has_work_user ? default_user(policy) : settings->user,
+		                                          .hiding = hiding};
+		if (hiding != HIDING_NONE)
+			ret_request->hidden = policy->hidden;
 		return 0;
 	}
 	*ret_request = (struct isolation_request){
@@ -118,8 +185,10 @@ int isolation_choose(const struct isolation_policy *policy, const struct isolati
 		.search = slice_of(path != NULL ? path : DEFAULT_PATH),
 		.read_only = {settings->read_only, settings->read_only_count},
 		.writable = {settings->writable, settings->writable_count},
-		.hidden = policy->hidden,
+		.hidden = hidden_from(policy, settings),
 		.restricted = policy->strict,
+		/* Only in an image can a writer's work be root, whom no permission of the host stops. */
+		.limits_paths = image && is_of_writer(policy, settings) && geteuid() == 0,
 		.allowed_read_only = policy->read_only,
 		.allowed_writable = policy->writable,
 	};

@@ -9,22 +9,29 @@
 
 /* Zeroed, it isolates only the work that asks for it. The lists are borrowed. */
 struct isolation_policy {
+	bool distrusts;            /* Work with a recorded registrar is isolated unless it is trusted. */
+	const char *obstacle;      /* Unless this is NULL, it says why the node cannot do that without a sandbox. */
 	bool sandbox;              /* the default */
 	bool strict;               /* all work is sandboxed, and may only use the users and paths below */
-	const struct slice *users; /* under a root daemon, the first one is the default in a sandbox */
+	const struct slice *users; /* under a root daemon, the first one is the work user */
 	size_t user_count;
 	struct isolation_paths read_only;
 	struct isolation_paths writable;
 	struct isolation_paths hidden;
-	struct images *images; /* NULL: work with an image is refused */
-	bool image_root;       /* with `strict`, an image may still run as any user */
+	size_t unrecorded_hidden; /* Only so many of these apply to work without a recorded registrar. */
+	struct images *images;    /* NULL: work with an image is refused */
+	bool image_root;          /* with `strict`, an image may still run as any user */
 	struct isolation_runtime runtime;
 	struct slice dns; /* a task with its own network can reach this address and these ports of the node */
 	uint16_t port_low;
 	uint16_t port_high;
 };
 
-/* Whether work with these settings gets a user or a sandbox, or is refused. */
+/* Whether a writer's work may run as this user. */
+bool isolation_allows_writer(const struct isolation_policy *policy, struct slice user);
+/* Whether the work has a user or a sandbox, because it or the node asks for one. */
+bool isolation_is_requested(const struct isolation_policy *policy, const struct isolation_settings *settings);
+/* Whether work with these settings is isolated in any way, or is refused. */
 bool isolation_applies(const struct isolation_policy *policy, const struct isolation_settings *settings);
 /* For settings to which isolation applies. The request borrows from both, and from the arena.
  * ERR_DENIED: the policy forbids them. */

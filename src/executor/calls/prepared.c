@@ -138,10 +138,15 @@ int prepared_enter(const char *volume_directory, struct slice prepare, struct sl
 	struct isolation_request *isolation = launch.isolation;
 	bool sandbox = isolation != NULL && isolation->sandbox;
 	bool has_image = sandbox && isolation->image.size != 0;
-	struct slice user = sandbox && !has_image ? isolation->user : SLICE("");
+	/* Trusted work must not use an environment that isolated work can change. */
+	bool is_hidden = isolation != NULL && isolation->hiding != HIDING_NONE;
+	struct slice user = is_hidden || (sandbox && !has_image) ? isolation->user : SLICE("");
 	const char *directory = keep(arena,
 	                             mem_format("%s/" PREPARED_STEPS "/%.*s/%s%.*s", volume_directory, SLICE_ARGS(hash),
-	                                        sandbox ? "sandbox-" : "host", SLICE_ARGS(user)));
+	                                        sandbox     ? "sandbox-"
+	                                        : is_hidden ? "isolated-"
+	                                                    : "host",
+	                                        SLICE_ARGS(user)));
 	bool is_ready = access(keep(arena, mem_format("%s/ready", directory)), F_OK) == 0;
 	if (!is_ready && volume_create(directory, error) != 0)
 		return error_prefix(error, "`prepare` needs a directory in the node's volume-dir");

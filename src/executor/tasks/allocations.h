@@ -15,6 +15,7 @@
 #include "executor/files/transfer.h"
 #include "net/loop.h"
 #include "wire/task_order.h"
+#include "workflow/jobs/job.h"
 
 /* The directory of an allocation, DIR/allocations/ID: what process/supervisor.h says, `order` (what must be known
  * after a restart) and `reason`
@@ -60,12 +61,17 @@ struct allocations_options {
 int allocations_create(struct loop *loop, const struct allocations_options *options,
                        const struct allocations_handler *handler, void *context, struct allocations **ret_allocations,
                        struct error *error);
+struct task_token {
+	struct slice text;
+	struct slice worker_job; /* The first of these three that is set gives the token its rights. */
+	struct slice keys;
+	enum job_access access;
+};
 /* The token of an isolated task becomes valid or invalid. Called from the loop, with the handler's context. */
-typedef void allocations_token_changed(void *context, uint64_t id, struct slice token, struct slice worker_job,
-                                       struct slice keys, bool valid);
+typedef void allocations_token_changed(void *context, uint64_t id, const struct task_token *token, bool valid);
 /* Call it once, before the loop runs. It reports the tokens of adopted tasks immediately. */
 void allocations_watch_tokens(struct allocations *allocations, allocations_token_changed *changed);
-/* `port` is asked for the loopback port in CLUSTERD_URL whenever a task of a worker job starts. */
+/* `port` is asked for the loopback port in CLUSTERD_URL whenever a task that gets it starts. */
 typedef int allocations_http_port(void *context, uint16_t *ret_port, struct error *error);
 void allocations_set_http(struct allocations *allocations, allocations_http_port *port, void *context);
 /* `address` is asked whenever a task starts whose `env` sets CLUSTERD_DNS to "node". The text must stay valid. */
@@ -121,7 +127,7 @@ int allocations_find_process(const struct allocations *allocations, uint64_t id,
                              int *ret_pid, struct error *error);
 /* How to isolate a command beside a task that allocations_find_process has found; `beside` is 0 if it needs no isolation.
  * ERR_DENIED, ERR_CONFLICT: no command may run there. */
-int allocations_find_isolation(const struct allocations *allocations, uint64_t id,
+int allocations_find_isolation(const struct allocations *allocations, uint64_t id, struct arena *arena,
                                struct isolation_request *ret_request, struct error *error);
 /* Gives such a request another user or working directory, where these are not empty. ERR_INVALID, ERR_DENIED. */
 int allocations_adjust_isolation(const struct allocations *allocations, struct slice user,

@@ -383,7 +383,7 @@ static inline struct pool_user task_pool_user(const struct task *task)
 
 static inline bool task_is_isolated(const struct task *task)
 {
-	return task->record.sandbox || task->record.user.len != 0;
+	return task->record.sandbox || task->record.user.len != 0 || task->record.hiding != HIDING_NONE;
 }
 
 static inline bool task_checks_by_command(const struct task *task)

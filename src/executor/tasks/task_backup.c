@@ -12,7 +12,8 @@ bool task_is_backup(const struct task *task)
 	const Clusterd__Wire__TaskIsolation *isolation = order->isolation;
 	struct slice job = to_slice(order->job_name);
 	bool named = slice_is(job, BACKUP_JOB) || slice_is(job, BACKUP_TOOL_JOB) || slice_is(job, BACKUP_SETUP_JOB);
-	return named && order->n_argv == 4 && slice_is(to_slice(order->argv[0]), "clusterctl") &&
+	bool is_trusted = order->registrar == REGISTRAR_UNRECORDED || order->trusted;
+	return named && is_trusted && order->n_argv == 4 && slice_is(to_slice(order->argv[0]), "clusterctl") &&
 	       slice_is(to_slice(order->argv[1]), "backup") && slice_is(to_slice(order->argv[2]), "task") &&
 	       isolation->sandbox == SANDBOX_OFF && isolation->user.len == 0 && isolation->image.len == 0 &&
 	       order->check->kind == JOB_CHECK_NONE && order->n_files == 0 && order->program->path.len == 0 &&
@@ -42,7 +43,8 @@ void task_backup_describe(const struct allocations_options *options, const Clust
 	argv[BACKUP_ARG_SOCKET] = options->socket;
 	argv[BACKUP_ARG_ALLOCATION] = keep(arena, mem_format("%" PRIu64, order->id));
 	argv[BACKUP_ARG_REQUEST] = arena_string(arena, to_slice(order->argv[3]));
-	argv[BACKUP_ARG_STRICT] = options->isolation.strict ? "strict" : "lenient";
+	/* A version from before `trusted` needs a stored approval instead. */
+	argv[BACKUP_ARG_STRICT] = options->isolation.strict && !order->trusted ? "strict" : "lenient";
 	how->argv = argv;
 	how->env = env;
 }

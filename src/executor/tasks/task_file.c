@@ -108,7 +108,7 @@ static void set_task_variables(struct variables *variables, const struct allocat
 	snprintf(url, sizeof url, "http://127.0.0.1:%u", options->http_port);
 	if (order->keys.len != 0)
 		variables_set(variables, SLICE("CLUSTERD_KEYS"), to_slice(order->keys));
-	if (order->serves || order->keys.len != 0)
+	if (order->serves || order->keys.len != 0 || (order->access > ACCESS_NONE && options->http_port != 0))
 		variables_set(variables, SLICE("CLUSTERD_URL"), task_network_node_address(order, url, variables->arena));
 	variables_set(variables, SLICE("CLUSTERD_SOCKET"), slice_of(options->socket));
 }

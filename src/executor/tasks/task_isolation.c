@@ -1,7 +1,7 @@
 /* Isolated tasks: their isolation requests, those of the commands that run beside them, and their tokens.
  *
- * An isolated task cannot use the node's socket. It gets a token that only this node accepts, and only for that
- * allocation. The token is derived from the allocation's id and a random key in the directory of allocations, so it
+ * An isolated task cannot use the node's socket. It gets a token that only this node accepts, with the role
+ * of its job's `access`. The token is derived from the allocation's id and a random key in the directory of allocations, so it
  * survives a restart of the daemon and does not depend on the cluster secret. */
 #include "base/memory.h"
 #include "executor/files/file_io.h"
@@ -31,6 +31,12 @@ _Static_assert(JOB_PORTS_MAX == ISOLATION_FORWARDED_MAX, "every port can be forw
 static bool uses_http(const Clusterd__Wire__TaskOrder *order)
 {
 	return order->serves || order->keys.len != 0;
+}
+
+static bool has_token(const struct task *task)
+{
+	const Clusterd__Wire__TaskOrder *order = task->order;
+	return !order->call->is_step && (task_is_isolated(task) || uses_http(order) || order->access != ACCESS_UNSET);
 }
 
 /* ---- Tokens ---- */
@@ -76,10 +82,13 @@ static int derive_token(struct task *task, struct error *error)
 void task_token_announce(const struct task *task, bool valid)
 {
 	const struct allocations *allocations = task->allocations;
+	const Clusterd__Wire__TaskOrder *order = task->order;
 	if (task->token != NULL && allocations->token_changed != NULL)
-		allocations->token_changed(allocations->context, task->id, slice_of(task->token),
-		                           task->order->serves ? to_slice(task->order->job_name) : SLICE(""),
-		                           to_slice(task->order->keys), valid);
+		allocations->token_changed(allocations->context, task->id,
+		                           &(struct task_token){slice_of(task->token),
+		                                                order->serves ? to_slice(order->job_name) : SLICE(""),
+		                                                to_slice(order->keys), (enum job_access)order->access},
+		                           valid);
 }
 
 void allocations_watch_tokens(struct allocations *allocations, allocations_token_changed *changed)
@@ -87,8 +96,7 @@ void allocations_watch_tokens(struct allocations *allocations, allocations_token
 	struct error error;
 	allocations->token_changed = changed;
 	for (struct task *task = allocations->tasks; task != NULL; task = task->hh.next) {
-		if (task->supervised == NULL || task->order->call->is_step ||
-		    !(task_is_isolated(task) || uses_http(task->order)))
+		if (task->supervised == NULL || !has_token(task))
 			continue;
 		if (derive_token(task, &error) != 0)
 			log_write(LOG_WARNING, "jobs", "allocation %" PRIu64 " has lost its token: %s", task->id,
@@ -160,6 +168,8 @@ struct isolation_settings task_isolation_settings(const Clusterd__Wire__TaskOrde
 {
 	const Clusterd__Wire__TaskIsolation *packed = order->isolation;
 	return (struct isolation_settings){
+		.registrar = (enum registrar)order->registrar,
+		.trusted = order->trusted,
 		.user = to_slice(packed->user),
 		.sandbox = (enum sandbox_setting)packed->sandbox,
 		.read_only = slices_of(packed->read_only, packed->n_read_only, arena),
@@ -208,6 +218,19 @@ int allocations_check_start(const struct allocations *allocations, struct slice 
 	return code;
 }
 
+/* A task with a role can do without HTTP, so a node that has none gives it only the token. */
+static int make_token(struct task *task, struct error *error)
+{
+	struct allocations *allocations = task->allocations;
+	int code = task->order->access > ACCESS_NONE && allocations->ask_http_port != NULL
+	                   ? allocations->ask_http_port(allocations->http_context, &allocations->options.http_port,
+	                                                error)
+	                   : 0;
+	if (code != 0 && code != ERR_UNSUPPORTED)
+		return code;
+	return has_token(task) ? derive_token(task, error) : 0;
+}
+
 int task_isolation_plan(struct task *task, struct error *error)
 {
 	struct allocations *allocations = task->allocations;
@@ -226,7 +249,7 @@ int task_isolation_plan(struct task *task, struct error *error)
 	if (code != 0)
 		return code;
 	if (order->approved || !isolation_applies(policy, &settings))
-		return uses_http(order) ? derive_token(task, error) : 0;
+		return make_token(task, error);
 	code = isolation_choose(policy, &settings, &task->arena, &request, error);
 	if (code == 0 && request.sandbox)
 		code = task_ids_check_sandbox(order, &settings, error);
@@ -236,11 +259,16 @@ int task_isolation_plan(struct task *task, struct error *error)
 	                         order->call->result_files.len + order->call->prepare.len !=
 	                 0;
 	task->record.sandbox = request.sandbox;
+	task->record.hiding = request.hiding;
 	task->record.image = to_bytes(request.image);
 	task->record.image_directory = !has_files || slice_is(to_slice(order->argv[0]), IMAGE_ENTRY_POINT) ||
 	                               order->isolation->image_directory || order->isolation->directory.len != 0;
 	task->record.user = to_bytes(slice_of(request.user.size != 0 ? arena_string(&task->arena, request.user) : ""));
-	return order->call->is_step ? 0 : derive_token(task, error);
+	/* This role replaces the socket, which a task has if nothing else isolates it. */
+	if (order->access == ACCESS_UNSET && !order->call->is_step && !uses_http(order) &&
+	    !isolation_is_requested(policy, &settings))
+		task->order->access = ACCESS_WRITE;
+	return make_token(task, error);
 }
 
 static void describe_network(const struct allocations *allocations, const Clusterd__Wire__TaskOrder *order,
@@ -257,7 +285,7 @@ static void describe_network(const struct allocations *allocations, const Cluste
 	request->port_count = (uint32_t)order->n_ports;
 	request->tasks_directory = slice_of(allocations->directory);
 	request->node_address = slice_of(options->address);
-	request->node_http_port = uses_http(order) ? options->http_port : 0;
+	request->node_http_port = uses_http(order) || order->access > ACCESS_NONE ? options->http_port : 0;
 	request->node_dns = options->isolation.dns;
 	request->port_low = options->isolation.port_low;
 	request->port_high = options->isolation.port_high;
@@ -293,6 +321,7 @@ void task_isolate(const struct task *task, struct supervised_options *options, s
 	request->signal_alone = order->stop_alone;
 	request->is_task = true;
 	request->new_volumes = ~order->created_volumes;
+	request->given_volumes = order->given_volumes;
 	if (request->image.size != 0) {
 		char *changes = mem_format("%s/" TASK_ROOT_CHANGES, task->directory);
 		request->root_changes = slice_of(arena_string(arena, slice_of(changes)));
@@ -310,7 +339,7 @@ void task_isolate(const struct task *task, struct supervised_options *options, s
 	options->argv += request->entry_point;
 }
 
-static struct isolation_request request_beside(const struct task *task)
+static struct isolation_request request_beside(const struct task *task, struct arena *arena)
 {
 	const Clusterd__Wire__TaskIsolation *packed = task->order->isolation;
 	struct isolation_request request = {.user = to_slice(task->record.user),
@@ -326,20 +355,29 @@ static struct isolation_request request_beside(const struct task *task)
 		if (limit->resource < ISOLATION_ULIMITS) /* it may come from a damaged file */
 			request.ulimits[limit->resource] = (struct isolation_ulimit){true, limit->soft, limit->hard};
 	}
+	/* The command gets namespaces of its own, because the task may have changed those that it started with. */
+	request.hiding = (enum isolation_hiding)task->record.hiding;
+	if (request.hiding == HIDING_NONE)
+		return request;
+	request.hidden = task->allocations->options.isolation.hidden;
+	request.program = to_slice(task->order->program->path);
+	task_volumes_describe(task, &request, arena);
+	task_prepare_describe(task, &request, arena);
 	return request;
 }
 
 void task_isolate_check(const struct task *task, struct child_options *options, struct arena *arena)
 {
+	if (task_is_isolated(task) || task->order->access != ACCESS_UNSET)
+		options->env = with_token(options->env, task->token, arena);
 	if (!task_is_isolated(task))
 		return;
 	struct isolation_request *request = arena_alloc(arena, sizeof *request);
-	*request = request_beside(task);
+	*request = request_beside(task, arena);
 	options->isolation = request;
-	options->env = with_token(options->env, task->token, arena);
 }
 
-int allocations_find_isolation(const struct allocations *allocations, uint64_t id,
+int allocations_find_isolation(const struct allocations *allocations, uint64_t id, struct arena *arena,
                                struct isolation_request *ret_request, struct error *error)
 {
 	const struct task *task;
@@ -356,7 +394,7 @@ int allocations_find_isolation(const struct allocations *allocations, uint64_t i
 		                 id);
 	if (task->order->personal != NULL)
 		return task_personal_beside(task, ret_request, error);
-	*ret_request = task_is_isolated(task) ? request_beside(task) : (struct isolation_request){0};
+	*ret_request = task_is_isolated(task) ? request_beside(task, arena) : (struct isolation_request){0};
 	return 0;
 }
 

@@ -212,6 +212,11 @@ static int open_input(const struct task *task, struct arena *arena, Clusterd__Wi
 	if (options->isolation.strict)
 		return error_set(error, ERR_DENIED, "node %s has the option sandbox-strict, so it runs no personal job",
 		                 options->node_name);
+	if (personal->by_writer && !isolation_allows_writer(&options->isolation, to_slice(personal->owner)))
+		return error_set(error, ERR_DENIED,
+		                 "node %s does not let a `write` token act as \"%.*s\"; use `admin`, a personal token, "
+		                 "or the node option sandbox-user",
+		                 options->node_name, SLICE_ARGS(to_slice(personal->owner)));
 	int code = options->secret == NULL ? ERR_NOT_FOUND
 	                                   : personal_input_open(options->secret, to_slice(personal->input_name),
 	                                                         to_slice(personal->envelope), arena, ret_input, error);

@@ -331,11 +331,13 @@ void task_volumes_describe(const struct task *task, struct isolation_request *re
 	for (uint32_t i = 0; i < order->n_volumes; i++) {
 		struct slice path = task_volume(order, i).path;
 		char *relative = mem_format("%s/work/%.*s", task->directory, SLICE_ARGS(path));
-		sources[i] = slice_of(arena_string(arena, slice_of(task->volumes[i].path)));
+		char *source = task_volume_path(task, order, i);
+		sources[i] = slice_of(arena_string(arena, slice_of(source)));
 		targets[i] = path.data[0] == '/' ? path : slice_of(arena_string(arena, slice_of(relative)));
 		seeds[i] = task_volume(order, i).seed;
 		subpaths[i] = task_volume(order, i).subpath;
 		mem_free(relative);
+		mem_free(source);
 	}
 	request->shared_volumes = order->shared_volumes;
 	request->read_only_volumes = order->read_only_volumes;

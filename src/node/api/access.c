@@ -181,8 +181,10 @@ bool access_check(const struct request *request)
 		return scope_check(request);
 	if (role == TOKEN_ROLE_SUBMIT)
 		return person_check(request);
-	int own = role == TOKEN_ROLE_TASK && caller->allocation != 0 ? is_own_allocation(request, caller->allocation)
-	                                                             : 0;
+	bool is_task = caller != NULL && caller->allocation != 0;
+	int own = is_task && (role == TOKEN_ROLE_TASK || !token_role_allows(role, permission))
+	                  ? is_own_allocation(request, caller->allocation)
+	                  : 0;
 	if (own < 0) {
 		request_refuse(request, own, "allocation %" PRIu64 " is not known on this node yet",
 		               caller->allocation);
@@ -195,6 +197,14 @@ bool access_check(const struct request *request)
 	if (code != 0)
 		request_refuse(request, code, "%s", error.text);
 	return code == 0 && (role != TOKEN_ROLE_READ || reader_check_file(request));
+}
+
+enum registrar request_registrar(const struct request *request)
+{
+	const Clusterd__Wire__Caller *caller = request->message->caller;
+	if (versions_current(request->node) < FEATURE_DEFAULT_ISOLATION)
+		return REGISTRAR_UNRECORDED;
+	return caller == NULL || caller->role == TOKEN_ROLE_ADMIN ? REGISTRAR_ADMIN : REGISTRAR_WRITER;
 }
 
 static int scoped_worker_offer(struct node *node, uint64_t connection, const struct credential *credential,

@@ -28,6 +28,8 @@ struct credential worker_task_credential(struct slice job);
 /* Replaces request->message by one whose `caller` can be trusted. `identity` is NULL for the connection's own. */
 bool access_identify(struct request *request, const unsigned char *identity, struct identified *storage);
 bool access_check(const struct request *request);
+/* What the caller's registrations record. Only the leader can tell. */
+enum registrar request_registrar(const struct request *request);
 
 /* scope.c. Those that return false or NULL have refused the request, except for the first. */
 bool request_is_scoped(const struct request *request);

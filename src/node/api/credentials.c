@@ -295,13 +295,10 @@ void credentials_connection_closed(struct node *node, uint64_t connection)
 	mem_free(binding);
 }
 
-void node_add_task_credential(struct node *node, const struct token_key *key, uint64_t allocation)
+void node_add_task_credential(struct node *node, const struct token_key *key, uint64_t allocation, enum token_role role)
 {
-	struct credential credential = {.key = *key,
-	                                .kind = CREDENTIAL_TASK,
-	                                .role = TOKEN_ROLE_TASK,
-	                                .allocation = allocation,
-	                                .name = "step"};
+	struct credential credential = {
+		.key = *key, .kind = CREDENTIAL_TASK, .role = role, .allocation = allocation, .name = "step"};
 	if (allocation != 0)
 		snprintf(credential.name, sizeof credential.name, "allocation %" PRIu64, allocation);
 	put(node, &credential);

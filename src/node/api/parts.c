@@ -133,13 +133,14 @@ bool parts_add(const struct request *request, struct arena *arena, Log__Entry *c
 			request_refuse(request, error.code, "%s", error.text);
 		valid = error.code == 0 && request_key_fits(request, part->name) &&
 		        convert_value(request, arena, part, &value);
-		parts[command->n_parts++] = LOG_PART(.kind = part->kind, .time = part->time,
-		                                     .name = bytes_of(part->name),
-		                                     .value = to_bytes((struct slice){
-							     arena_string(arena, buffer_slice(&value)), value.size}),
-		                                     .scope = bytes_of(part->scope),
-		                                     .author = bytes_of(message->caller != NULL ? message->caller->name
-		                                                                                : CLUSTER_TOKEN_NAME));
+		parts[command->n_parts++] =
+			LOG_PART(.kind = part->kind, .time = part->time, .name = bytes_of(part->name),
+		                 .value = to_bytes(
+					 (struct slice){arena_string(arena, buffer_slice(&value)), value.size}),
+		                 .scope = bytes_of(part->scope),
+		                 .registrar = part->kind == PART_BACKUP_TOOL ? request_registrar(request) : 0,
+		                 .author = bytes_of(message->caller != NULL ? message->caller->name
+		                                                            : CLUSTER_TOKEN_NAME));
 		buffer_finish(&value);
 	}
 	return valid;

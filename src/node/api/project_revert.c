@@ -71,6 +71,25 @@ static int find_revision(struct node *node, struct project *project, uint64_t *r
 	return error->code;
 }
 
+void project_keep_registrar(struct node *node, Log__Entry *command)
+{
+	const Log__ProjectChange *change = command->register_->project;
+	struct buffer files = BUFFER_EMPTY, attachments = BUFFER_EMPTY;
+	struct project_source source;
+	struct project project;
+	if (change->revert_to == 0)
+		return;
+	command_print_sources(command, &files, &attachments);
+	if (catalog_project_read(node->catalog, to_slice(change->name), &project) == 0 &&
+	    catalog_project_source_read(node->catalog, &project, change->revert_to, &source) == 0 &&
+	    slice_equal(source.files, buffer_slice(&files)) &&
+	    slice_equal(source.attachments, buffer_slice(&attachments)))
+		command->register_->registrar = source.registrar;
+	project_finish(&project);
+	buffer_finish(&attachments);
+	buffer_finish(&files);
+}
+
 void request_revert_applied(const struct request *request)
 {
 	Clusterd__Wire__Request message = *request->message;

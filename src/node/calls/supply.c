@@ -17,18 +17,23 @@
 
 /* --- who has them --------------------------------------------------------------------------------------------------- */
 
-/* Writes [FILES, ATTACHMENTS, IS_NEW]. */
-static int read_unit(struct node *node, uint64_t unit, struct buffer *out)
+/* Writes [FILES, ATTACHMENTS, IS_NEW, REGISTRAR]. A member of release 0.10 would store a unit without its registrar. */
+static int read_unit(struct node *node, uint64_t asker, uint64_t unit, struct buffer *out)
 {
 	struct buffer files = BUFFER_EMPTY;
 	struct buffer attachments = BUFFER_EMPTY;
-	int code = catalog_unit_read(node->catalog, unit, &files, &attachments);
+	struct gossip_member member;
+	enum registrar registrar;
+	int code = catalog_unit_read(node->catalog, unit, &files, &attachments, &registrar);
+	if (code == 0 && registrar != REGISTRAR_UNRECORDED && gossip_find(node->gossip, asker, &member) &&
+	    versions_of_member(&member) < FEATURE_DEFAULT_ISOLATION)
+		code = ERR_NOT_FOUND;
 	if (code == 0) {
 		buffer_append_char(out, '[');
 		buffer_append_slice(out, buffer_slice(&files));
 		buffer_append_char(out, ',');
 		buffer_append_slice(out, buffer_slice(&attachments));
-		buffer_append_string(out, machine_unit_is_new(node->machine, unit) ? ",true]" : ",false]");
+		buffer_format(out, ",%s,%u]", machine_unit_is_new(node->machine, unit) ? "true" : "false", registrar);
 	}
 	buffer_finish(&files);
 	buffer_finish(&attachments);
@@ -58,8 +63,9 @@ void supply_asked(struct node *node, uint64_t member, const Clusterd__Wire__Fetc
 	struct buffer content = BUFFER_EMPTY;
 	struct slice piece = SLICE("");
 	bool executable = false;
-	int code = fetch->hash[0] != '\0' ? catalog_file_read(node->catalog, slice_of(fetch->hash), &executable, &content)
-	                                  : read_unit(node, fetch->unit, &content);
+	int code = fetch->hash[0] != '\0'
+	                   ? catalog_file_read(node->catalog, slice_of(fetch->hash), &executable, &content)
+	                   : read_unit(node, member, fetch->unit, &content);
 	struct error error;
 	if (code == 0 && fetch->hash[0] != '\0' && fetch->offset == 0)
 		code = node_file(node, slice_of(fetch->hash), &content, &error); /* verifies it */
@@ -218,7 +224,10 @@ static void take_unit(struct node *node)
 		json_iterate(&rows, text);
 		if (json_next(&rows, &key, &files) && json_next(&rows, &key, &attachments)) {
 			bool is_new = json_next(&rows, &key, &last) && slice_is(last, "true");
-			code = machine_supply_unit(node->machine, files, attachments, is_new, &error);
+			long long registrar = REGISTRAR_UNRECORDED;
+			if (!json_next(&rows, &key, &last) || json_integer(last, 0, REGISTRAR_ADMIN, &registrar) == 0)
+				code = machine_supply_unit(node->machine, files, attachments, is_new,
+				                           (enum registrar)registrar, &error);
 		}
 	}
 	if (code == ERR_INVALID)

@@ -13,6 +13,7 @@
 #define KEY_PLEDGE "pledge"           /* gossip: the cluster that it has promised to be of */
 #define KEY_FULL "full"               /* gossip: "1": it begins nothing new, for want of room */
 #define KEY_ISOLATES "isolates"       /* gossip: its isolation level; absent: it runs images */
+#define KEY_ADMIN_ONLY "admin-only"   /* gossip: it cannot isolate work, so it runs only what `admin` has registered */
 #define KEY_NO_NETWORKS "no-networks" /* gossip: why it cannot run a job with `network`; absent or empty: it can */
 #define KEY_BACKUPS "backups"         /* gossip: see node_set_backups */
 #define KEY_NETWORK "network"     /* gossip: the state of its router, for `node status`; absent or empty: it has none */
@@ -95,7 +96,7 @@ size_t failing_nodes_avoided(const struct node *node, uint64_t *ret_members, siz
 void forming_message(struct node *node, uint64_t member, const Clusterd__Wire__Form *message);
 
 /* isolation_levels.c */
-#define ISOLATION_TAGS_MAX 2
+#define ISOLATION_TAGS_MAX 3
 /* The tags that keep work away from a member that cannot isolate it. Returns their number. */
 size_t isolation_level_tags(const struct node *node, uint64_t id, struct slice ret_tags[ISOLATION_TAGS_MAX]);
 /* This node's tags together with those, as a JSON object. */

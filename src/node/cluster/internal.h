@@ -75,7 +75,8 @@ struct cluster {
 		msec hand_over_at; /* a leader tries no earlier */
 	} slow_disk;
 	enum isolation_level isolation_level;
-	bool has_sandboxes; /* some member can run them */
+	bool has_sandboxes;   /* some member can run them */
+	bool lacks_isolation; /* No member can isolate work. */
 	bool saving_identity;
 	bool entering;           /* the cluster, once the vote is saved */
 	bool entered;            /* it takes part in the cluster; before, it does not listen to its leader */

@@ -1,9 +1,9 @@
-/* Which members can run sandboxes and images. A node that cannot says so in gossip. The scheduler and the dispatcher
- * see that as tags, which the work that needs a sandbox or an image excludes. The member's own tags do not include
+/* Which members can isolate work, and run sandboxes and images. A node that cannot says so in gossip. The scheduler and
+ * the dispatcher see that as tags, which the work that needs the ability excludes. The member's own tags do not include
  * them.
  *
- * While no member can run a sandbox, no member is excluded for that. The work is then tried, and fails with the reason,
- * instead of waiting for a node that the cluster does not have. */
+ * While no member can run a sandbox, no member is excluded for that, and the same holds for isolation. The work is then
+ * tried, and fails with the reason, instead of waiting for a node that the cluster does not have. */
 #include "node/cluster/internal.h"
 
 #include "base/memory.h"
@@ -35,12 +35,25 @@ static enum isolation_level level_of(const struct node *node, uint64_t id)
 	return slice_is(name, level_names[ISOLATES_SANDBOXES]) ? ISOLATES_SANDBOXES : ISOLATES_IMAGES;
 }
 
+static bool runs_sandboxes(const struct node *node, uint64_t id)
+{
+	return level_of(node, id) != ISOLATES_NOTHING;
+}
+
+static bool isolates(const struct node *node, uint64_t id)
+{
+	struct gossip_member member;
+	struct slice value;
+	return !gossip_find(node->gossip, id, &member) || !gossip_value(&member, KEY_ADMIN_ONLY, &value) ||
+	       value.size == 0;
+}
+
 /* A failed member counts, because it may only be restarting. */
-static bool any_member_runs_sandboxes(const struct node *node)
+static bool any_member(const struct node *node, bool (*is_able)(const struct node *node, uint64_t id))
 {
 	struct gossip_member member;
 	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
-		if (member.state != GOSSIP_LEFT && level_of(node, member.id) != ISOLATES_NOTHING)
+		if (member.state != GOSSIP_LEFT && is_able(node, member.id))
 			return true;
 	}
 	return false;
@@ -54,6 +67,8 @@ size_t isolation_level_tags(const struct node *node, uint64_t id, struct slice r
 		ret_tags[count++] = SLICE(TAG_NO_IMAGES);
 	if (level == ISOLATES_NOTHING && node->cluster->has_sandboxes)
 		ret_tags[count++] = SLICE(TAG_NO_SANDBOX);
+	if (!node->cluster->lacks_isolation && !isolates(node, id))
+		ret_tags[count++] = SLICE(TAG_NO_ISOLATION);
 	return count;
 }
 
@@ -70,15 +85,17 @@ void isolation_level_print_own_tags(const struct node *node, struct buffer *out)
 
 void isolation_levels_review(struct node *node)
 {
-	bool has_sandboxes = any_member_runs_sandboxes(node);
-	if (has_sandboxes == node->cluster->has_sandboxes)
+	bool has_sandboxes = any_member(node, runs_sandboxes);
+	bool lacks_isolation = !any_member(node, isolates);
+	if (has_sandboxes == node->cluster->has_sandboxes && lacks_isolation == node->cluster->lacks_isolation)
 		return;
 	node->cluster->has_sandboxes = has_sandboxes;
-	if (node->cluster->isolation_level == ISOLATES_NOTHING)
+	node->cluster->lacks_isolation = lacks_isolation;
+	if (!runs_sandboxes(node, node->id) || !isolates(node, node->id))
 		node_on_tags_changed(node);
 	struct gossip_member member;
 	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
-		if (level_of(node, member.id) == ISOLATES_NOTHING)
+		if (!runs_sandboxes(node, member.id) || !isolates(node, member.id))
 			node_on_member_updated(node, member.id);
 	}
 }
@@ -106,6 +123,12 @@ static bool announce(struct node *node, const char *key, const char *value)
 		return false;
 	cluster_set(node, key, value);
 	return true;
+}
+
+void node_set_admin_only(struct node *node, bool is_admin_only)
+{
+	if (announce(node, KEY_ADMIN_ONLY, is_admin_only ? "1" : ""))
+		isolation_levels_review(node);
 }
 
 void node_set_network_obstacle(struct node *node, const char *reason)

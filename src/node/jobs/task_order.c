@@ -11,6 +11,7 @@
 #include "wire/task_order.h"
 #include "workflow/check/check.h"
 #include "workflow/steps/command_words.h"
+#include "coordinator/problems/rules.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -182,6 +183,8 @@ static uint32_t isolation_elements(const struct isolation_settings *isolation)
 static void pack_isolation(const struct isolation_settings *isolation, Clusterd__Wire__TaskOrder *order,
                            struct arena *arena)
 {
+	order->registrar = isolation->registrar;
+	order->trusted = isolation->trusted;
 	if (isolation_elements(isolation) == 0)
 		return;
 	Clusterd__Wire__TaskIsolation *packed = order->isolation = arena_alloc(arena, sizeof *packed);
@@ -193,6 +196,39 @@ static void pack_isolation(const struct isolation_settings *isolation, Clusterd_
 	packed->read_only = pack_slices(isolation->read_only, isolation->read_only_count, arena);
 	packed->n_writable = isolation->writable_count;
 	packed->writable = pack_slices(isolation->writable, isolation->writable_count, arena);
+}
+
+struct volume_search {
+	const struct job_settings *job;
+	uint32_t volumes; /* Bit N is set while no job with a user of its own is known to mount volume N of that job. */
+};
+
+static bool has_own_user(const struct job_settings *job)
+{
+	return job->isolation.image.name.size + job->isolation.user.size != 0;
+}
+
+static void exclude_volumes_of(void *context, const struct definition *other)
+{
+	struct volume_search *search = context;
+	if (other->kind != DEFINITION_JOB || !has_own_user(other->job))
+		return;
+	for (uint32_t k = 0; k < other->job->volume_count; k++) {
+		const struct job_volume *volume = &other->job->volumes[k];
+		for (uint32_t i = 0; volume->shared && i < search->job->volume_count; i++)
+			search->volumes &= ~((uint32_t)slice_equal(search->job->volumes[i].name, volume->name) << i);
+	}
+}
+
+/* An image, or a job with `user`, may need a shared volume to keep its owner. */
+static uint32_t volumes_for_work_user(const struct job_settings *settings, uint32_t shared,
+                                      const struct machine *machine)
+{
+	struct volume_search search = {settings, has_own_user(settings) ? 0 : shared};
+	if (search.volumes != 0)
+		registry_each_newest(machine_registry((struct machine *)(uintptr_t)machine), exclude_volumes_of,
+		                     &search);
+	return search.volumes;
 }
 
 static void pack_volumes(const struct allocation *allocation, const struct machine *machine,
@@ -219,6 +255,8 @@ static void pack_volumes(const struct allocation *allocation, const struct machi
 		order->read_only_volumes |= (uint32_t)settings->volumes[i].read_only << i;
 		order->copied_volumes |= (uint32_t)settings->volumes[i].copy << i;
 	}
+	order->given_volumes = volumes_for_work_user(settings, order->shared_volumes & ~order->read_only_volumes,
+	                                             machine);
 	/* A task that was stopped because its volume was moved or forgotten must not create one. */
 	bool known = machine_volume_home(machine, allocation->definition, allocation->task, &home) == 0;
 	if (order->n_volumes > 0)
@@ -260,9 +298,16 @@ static void pack_prepare(const struct definition *definition, const struct machi
 	}
 }
 
+/* Whether even a strict node runs the job without a sandbox. A version of the ingress from before `trusted` has a stored
+ * approval instead. The node itself recognizes the jobs of backups. */
 static bool is_approved(const struct machine *machine, const struct definition *definition)
 {
+	const struct isolation_settings *isolation = &definition->job->isolation;
 	char name[INGRESS_SECRET_NAME_MAX];
+	if (isolation->registrar != REGISTRAR_UNRECORDED)
+		return isolation->trusted &&
+		       (slice_is(definition->name, INGRESS_JOB) || slice_is(definition->name, ISSUER_JOB) ||
+		        slice_is(definition->name, CERTIFICATES_JOB));
 	snprintf(name, sizeof name, INGRESS_SECRET_PREFIX INGRESS_APPROVAL "%.*s@%u", SLICE_ARGS(definition->name),
 	         definition->version);
 	return machine_secret(machine, slice_of(name)).size != 0;
@@ -291,6 +336,7 @@ Clusterd__Wire__TaskOrder *task_order_pack(const struct allocation *allocation, 
 	order->check = pack_check(&settings->check, arena);
 	order->serving_check = settings->serves.kind != JOB_CHECK_NONE ? pack_check(&settings->serves, arena) : NULL;
 	order->keys = to_bytes(settings->keys);
+	order->access = settings->access;
 	if (allocation->resources != NULL)
 		order->resources = to_bytes(text_slice(allocation->resources));
 	pack_volumes(allocation, machine, order, arena);
@@ -440,11 +486,12 @@ static bool call_is_valid(const Clusterd__Wire__TaskCall *call)
 static bool sizes_fit(const Clusterd__Wire__TaskOrder *order)
 {
 	return order->n_argv > 0 && order->n_argv <= ELEMENTS_MAX && order->n_env <= ELEMENTS_MAX &&
-	       order->n_files <= ELEMENTS_MAX && order->n_hosts <= JOB_COUNT_MAX &&
-	       order->n_ports <= JOB_PORTS_MAX && order->output <= TASK_OUTPUT_UNIT &&
-	       order->timeout_signal <= INT8_MAX && order->timeout_signal_before_ms <= order->timeout_ms &&
-	       order->stop_signal <= INT8_MAX && order->stop_grace_ms <= JOB_DELAY_MAX &&
-	       order->fence_ms <= JOB_DELAY_MAX && order->timeout_ms <= INT64_MAX / 2;
+	       order->n_files <= ELEMENTS_MAX && order->n_hosts <= JOB_COUNT_MAX && order->n_ports <= JOB_PORTS_MAX &&
+	       order->output <= TASK_OUTPUT_UNIT && order->timeout_signal <= INT8_MAX &&
+	       order->timeout_signal_before_ms <= order->timeout_ms && order->stop_signal <= INT8_MAX &&
+	       order->stop_grace_ms <= JOB_DELAY_MAX && order->fence_ms <= JOB_DELAY_MAX &&
+	       order->timeout_ms <= INT64_MAX / 2 && order->registrar <= REGISTRAR_ADMIN &&
+	       order->access <= ACCESS_WRITE;
 }
 
 bool task_order_is_valid(const Clusterd__Wire__TaskOrder *order)

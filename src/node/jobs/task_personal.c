@@ -45,6 +45,7 @@ void task_order_add_personal(struct node *node, const struct allocation *allocat
 	personal->input_name = keep(&job.input_name, arena);
 	personal->envelope = keep(&job.envelope, arena);
 	personal->confined = allocation->definition->job->is_confined;
+	personal->by_writer = allocation->definition->job->by_writer;
 	hide_gpus(machine_node(node->machine, allocation->node), allocation->definition->job, order, arena);
 	catalog_personal_job_finish(&job);
 }

@@ -18,7 +18,7 @@
 #define TICKET_KEY_SIZE 32
 #define TICKET_IDENTITY_SIZE 40
 #define TICKET_SEED_SIZE 32
-#define TICKET_HOLDER_LOCAL 0      /* a client of the Unix socket, which cannot be revoked */
+#define TICKET_HOLDER_LOCAL 0      /* a client of the Unix socket, or a task; neither can be revoked */
 #define TICKET_LIFETIME_MS 3600000 /* for new connections; it has to exceed the clock skew between nodes */
 
 struct ticket {

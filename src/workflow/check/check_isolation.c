@@ -118,6 +118,46 @@ void setting_isolation(struct setting_context *context, const struct syntax_sett
 		job_avoid_nodes_before(context, FEATURE_ISOLATION);
 }
 
+void setting_trusted(struct setting_context *context, const struct syntax_setting *setting)
+{
+	settings_isolation(context)->trusted = setting_switch(context, &setting->key, setting->value);
+}
+
+void settings_check_trusted(const struct setting_context *context)
+{
+	const struct isolation_settings *isolation = settings_isolation(context);
+	const struct definition *definition = context->definition;
+	struct diagnostics *diagnostics = context->checker->diagnostics;
+	struct span name = context->declared->syntax->name.span;
+	if (!isolation->trusted || diagnostics->error_count > 0)
+		return;
+	if (isolation_asks_for_sandbox(isolation))
+		diagnostics_error(diagnostics, name,
+		                  "trusted work has the files of its node, so it cannot have a sandbox or an image");
+	else if (definition->job == NULL && definition->settings.exec_count + definition->settings.pool_count == 0)
+		diagnostics_error(diagnostics, name, "`trusted` needs `exec` or `pool` in a process");
+}
+
+void job_access(struct setting_context *context, const struct syntax_setting *setting)
+{
+	static const char *const words[] = {"none", "view", "read", "work", "write", NULL};
+	uint32_t index;
+	if (setting_choice(context, &setting->key, setting->value, words, &index))
+		context->definition->job->access = (enum job_access)(ACCESS_NONE + index);
+}
+
+void job_check_access(const struct setting_context *context)
+{
+	const struct job_settings *job = context->definition->job;
+	const char *conflict = job->worker.enabled || job->keys.size != 0
+	                               ? "a worker job, or one with `keys`, has a token of its own"
+	                       : job->networks.closed ? "with `outbound = false`, its tasks cannot reach their node"
+	                                              : NULL;
+	if (job->access > ACCESS_NONE && conflict != NULL)
+		diagnostics_error(context->checker->diagnostics, settings_get(context, "access")->key.span,
+		                  "this job cannot have `access`: %s", conflict);
+}
+
 /* It is an error rather than a warning, because the work would run without the isolation that it asks for. */
 void process_check_isolation(const struct setting_context *context)
 {

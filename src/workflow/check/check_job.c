@@ -291,6 +291,8 @@ static void check_together(const struct setting_context *context)
 	job_hash_tasks(context);
 	job_note_key_settings(context);
 	job_check_image(context);
+	settings_check_trusted(context);
+	job_check_access(context);
 	settings_check_gpus(context, &job->resources);
 }
 

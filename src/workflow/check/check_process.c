@@ -451,6 +451,7 @@ const struct setting_rule process_rules[] = {
 	{.name = "output", .apply = process_output, .since = FEATURE_OUTPUTS},
 	{.name = "stdin", .apply = apply_stdin, .since = FEATURE_STEP_SETUP},
 	{.name = "prepare", .apply = apply_prepare, .since = FEATURE_STEP_SETUP},
+	{.name = "trusted", .apply = setting_trusted, .since = FEATURE_DEFAULT_ISOLATION},
 };
 const size_t process_rule_count = sizeof process_rules / sizeof process_rules[0];
 
@@ -475,6 +476,7 @@ void check_settings(struct checker *checker, struct declared *declared, const st
 	settings_check_pool_env(&context);
 	process_check_image(&context);
 	process_check_isolation(&context);
+	settings_check_trusted(&context);
 	process_check_secrets(&context);
 	process_check_resources(&context);
 	process_check_cache(&context);

@@ -100,15 +100,21 @@ struct slice job_tag_before(unsigned version)
 	return slice_of(tags[version - JOB_TAG_FIRST_VERSION]);
 }
 
+struct job_tag *job_tags_without(const struct job_settings *job, struct slice tag, struct arena *arena)
+{
+	struct job_tag *on = arena_alloc(arena, (job->on_count + 1) * sizeof *on);
+	for (uint32_t i = 0; i < job->on_count; i++)
+		on[i] = job->on[i];
+	on[job->on_count] = (struct job_tag){tag, true};
+	return on;
+}
+
 void job_avoid_tag(const struct setting_context *context, struct job_settings *job, const char *tag)
 {
 	if (job->on_count > 0 && slice_is(job->on[job->on_count - 1].text, tag))
 		return;
-	struct job_tag *on = arena_alloc(&context->checker->unit->arena, (job->on_count + 1) * sizeof *on);
-	for (uint32_t i = 0; i < job->on_count; i++)
-		on[i] = job->on[i];
-	on[job->on_count++] = (struct job_tag){slice_of(tag), true};
-	job->on = on;
+	job->on = job_tags_without(job, slice_of(tag), &context->checker->unit->arena);
+	job->on_count++;
 }
 
 void job_avoid_nodes_before(const struct setting_context *context, unsigned version)

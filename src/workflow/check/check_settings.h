@@ -84,6 +84,10 @@ void settings_check_pool_env(const struct setting_context *context);
 /* check_isolation.c */
 struct isolation_settings *settings_isolation(const struct setting_context *context); /* of the process or job */
 void process_check_isolation(const struct setting_context *context); /* after all settings */
+void settings_check_trusted(const struct setting_context *context);  /* likewise */
+void setting_trusted(struct setting_context *context, const struct syntax_setting *setting);
+void job_access(struct setting_context *context, const struct syntax_setting *setting);
+void job_check_access(const struct setting_context *context); /* after all settings */
 
 /* check_image.c */
 /* Takes `{to: N}` for the port that is added next. `ret_number` is its number on the node, if it has a fixed one. */

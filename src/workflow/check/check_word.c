@@ -142,9 +142,11 @@ static struct overrides *check_overrides(struct checker *checker, const struct d
 	process_check_heartbeat(&context);
 	process_check_resources(&context);
 	overrides->process = process->name;
+	overrides->lowers_trust = checker->unit->registrar == REGISTRAR_WRITER && settings_get(&context, "env") != NULL;
 	overrides->key = unit_keep(checker->unit,
-	                           slice_of(check_format(checker, "%.*s%.*s", SLICE_ARGS(process->signature),
-	                                                 SLICE_ARGS(span_text(settings->span)))));
+	                           slice_of(check_format(checker, "%.*s%.*s%s", SLICE_ARGS(process->signature),
+	                                                 SLICE_ARGS(span_text(settings->span)),
+	                                                 overrides->lowers_trust ? " by a writer" : "")));
 	overrides->span = settings->span;
 	overrides->settings = changed.settings;
 	return overrides;

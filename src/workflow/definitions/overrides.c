@@ -48,6 +48,8 @@ void overrides_apply(const struct overrides *overrides, struct process_settings 
 			memcpy((char *)settings + begin, (const char *)&overrides->settings + begin,
 			       replaceable[i].end - begin);
 	}
+	if (overrides->lowers_trust)
+		settings->isolation.registrar = REGISTRAR_WRITER;
 	if (settings->backoff_max >= settings->backoff)
 		return;
 	if ((overrides->given & overrides_bit(SLICE("backoff_max"))) != 0)

@@ -12,8 +12,9 @@ struct overrides {
 	struct slice key; /* the signature of the process and the text of the settings */
 	struct span span;
 	struct process_settings settings;
-	uint32_t given;  /* one bit for each setting that is replaced */
-	uint32_t number; /* 1, 2, … for each process name; assigned by the registry */
+	uint32_t given;    /* one bit for each setting that is replaced */
+	uint32_t number;   /* 1, 2, … for each process name; assigned by the registry */
+	bool lowers_trust; /* A writer has given `env`, so the command counts as that writer's. */
 	struct overrides *next;
 };
 

@@ -20,6 +20,7 @@
 #define IMAGE_SECRET_VARIABLE "CLUSTERD_IMAGE_SECRET" /* `image_secret` is one of the `secrets`, under this name */
 /* The scheduler and the dispatcher see these tags on a node that cannot run such work. */
 #define TAG_NO_SANDBOX "clusterd.no-sandbox"
+#define TAG_NO_ISOLATION "clusterd.no-isolation"
 #define TAG_NO_IMAGES "clusterd.no-images"
 
 struct image_settings {

@@ -187,6 +187,9 @@ struct job_condition {
 	enum job_outcome outcome;
 };
 
+/* The role of a task's token. The numbers are sent in TaskOrder. */
+enum job_access { ACCESS_UNSET, ACCESS_NONE, ACCESS_VIEW, ACCESS_READ, ACCESS_WORK, ACCESS_WRITE };
+
 struct job_settings {
 #define MEMBER(name, kind, ...) SETTING_##kind##_TYPE name;
 	JOB_SETTINGS(MEMBER, MEMBER, SETTING_SKIP)
@@ -195,7 +198,9 @@ struct job_settings {
 	struct job_worker worker;
 	const struct definition *step_of; /* the process whose attempt it runs (workflow/jobs/step_job.h); else NULL */
 	struct slice owner; /* A personal job runs as this Unix user (personal_settings.h). It is empty for other jobs. */
-	bool is_confined;   /* See struct personal_job. */
+	bool is_confined;   /* See struct personal_job for these two. */
+	bool by_writer;
+	enum job_access access;
 	struct command_word *exec; /* at least one word; a parameter's name stands for its value */
 	uint32_t exec_count;
 	struct process_file *files;
@@ -309,6 +314,8 @@ static inline const struct image_settings *definition_image(const struct definit
 /* The tag that the leader gives to nodes older than this version of the state machine, which would ignore its settings. */
 #define JOB_TAG_FIRST_VERSION 3
 struct slice job_tag_before(unsigned version);
+/* Returns a copy of the job's `on` with one more entry, which excludes the tag. */
+struct job_tag *job_tags_without(const struct job_settings *job, struct slice tag, struct arena *arena);
 
 /* Fills in the defaults for the job's type. */
 void job_set_defaults(struct job_settings *job);

@@ -11,6 +11,7 @@
 #define NETWORK_NAME_SIZE_MAX 63U
 #define NETWORK_ALIAS_SIZE_MAX 253U
 #define INGRESS_JOB "clusterd_ingress"
+#define ISSUER_JOB "clusterd_issuer"
 #define TAG_NO_NETWORKS "clusterd.no-networks" /* the leader gives it to nodes that cannot attach tasks to networks */
 
 struct job_network {

@@ -129,7 +129,9 @@
 	SCALAR(serial, BOOLEAN, 0, 1, false, FEATURE_PEOPLE, ONLY_JOBS(1U << JOB_BATCH, "only batch jobs share a name"), \
 	       .flags = NOT_FOR_RUN | FOR_PEOPLE) \
 	SCALAR(requeue, BOOLEAN, 0, 1, true, FEATURE_PEOPLE, BATCH_JOBS("its tasks always start again"), \
-	       .apply = job_requeue, .flags = NOT_FOR_RUN | FOR_PEOPLE)
+	       .apply = job_requeue, .flags = NOT_FOR_RUN | FOR_PEOPLE) \
+	OTHER(trusted, setting_trusted, FEATURE_DEFAULT_ISOLATION, ANY_JOB, .flags = YAML_SCALARS) \
+	OTHER(access, job_access, FEATURE_DEFAULT_ISOLATION, ANY_JOB, .flags = YAML_WORDS)
 
 #define SETTING_SKIP(...)
 

@@ -2,6 +2,7 @@
 #include "workflow/jobs/personal_settings.h"
 
 #include "lang/parser.h"
+#include "workflow/registry/unit.h"
 
 #include <stdio.h>
 
@@ -78,7 +79,7 @@ static int check_values(const struct job_settings *settings, struct error *error
 	if (settings->cpu == 0)
 		return error_set(error, ERR_INVALID,
 		                 "each task of a personal job must reserve some CPU; the default is 1");
-	if (settings->is_confined && settings->priority > PERSONAL_PRIORITY_MAX)
+	if (settings->is_confined && !settings->by_writer && settings->priority > PERSONAL_PRIORITY_MAX)
 		return error_set(error, ERR_DENIED,
 		                 "permission denied: a personal token allows a priority of at most %u",
 		                 PERSONAL_PRIORITY_MAX);
@@ -114,9 +115,15 @@ int personal_definition_compile(uint64_t version, const struct personal_job *job
 	struct job_settings *settings = definition->job;
 	settings->owner = slice_of(ret_compiled->name + strlen(PERSONAL_NAME_PREFIX));
 	settings->is_confined = job->is_confined;
+	settings->by_writer = job->by_writer;
 	settings->cpu = stated.cpu ? settings->cpu : DEFAULT_CPU;
 	settings->retries = stated.retries ? settings->retries : 0;
 	settings->fail_lost |= !stated.on_lost; /* The lost copy may still write to the same files. */
+	if (job->by_writer) {                   /* An older node would not limit the owner. */
+		settings->on = job_tags_without(settings, job_tag_before(FEATURE_DEFAULT_ISOLATION),
+		                                &ret_compiled->registration.unit->arena);
+		settings->on_count++;
+	}
 	code = check_values(settings, error);
 	if (code != 0)
 		personal_definition_finish(ret_compiled);

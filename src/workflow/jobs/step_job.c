@@ -13,9 +13,13 @@ static void derive_tags(const struct process_settings *process, struct job_setti
 	if (isolation_asks_for_sandbox(&process->isolation))
 		job->on[job->on_count++] = (struct job_tag){
 			slice_of(process->isolation.image.name.size != 0 ? TAG_NO_IMAGES : TAG_NO_SANDBOX), true};
+	else if (isolation_is_required(&process->isolation))
+		job->on[job->on_count++] = (struct job_tag){SLICE(TAG_NO_ISOLATION), true};
 	unsigned needed = process->output != NULL ? FEATURE_OUTPUTS : FEATURE_STEP_RESOURCES;
 	if (process->stdin_form != STDIN_UNSET || process->prepare.size != 0)
 		needed = FEATURE_STEP_SETUP;
+	if (process->isolation.registrar != REGISTRAR_UNRECORDED)
+		needed = FEATURE_DEFAULT_ISOLATION;
 	job->on[job->on_count++] = (struct job_tag){job_tag_before(needed), true};
 }
 

@@ -22,9 +22,10 @@ int registration_check_owners(const struct registry *registry, const struct regi
                               struct error *error);
 
 /* These two are in registry.c. The first is registry_register_at without that check if `is_applied` is set. */
-int registry_register_as(struct registry *registry, uint64_t version, bool is_applied, const struct source_file *files,
-                         size_t file_count, const struct attachment *attachments, size_t attachment_count, bool dry_run,
-                         struct registration *ret_registration, struct buffer *diagnostics, struct error *error);
+int registry_register_as(struct registry *registry, uint64_t version, bool is_applied, enum registrar registrar,
+                         const struct source_file *files, size_t file_count, const struct attachment *attachments,
+                         size_t attachment_count, bool dry_run, struct registration *ret_registration,
+                         struct buffer *diagnostics, struct error *error);
 void registry_set_project(struct registry *registry, const struct definition *newest, struct slice project,
                           bool pruned);
 

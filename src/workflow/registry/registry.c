@@ -19,6 +19,7 @@
 #include "workflow/registry/registry_declare.h"
 #include "workflow/registry/released.h"
 #include "workflow/jobs/step_job.h"
+#include "workflow/registry/trust.h"
 #include "workflow/registry/unit.h"
 
 #include <assert.h>
@@ -284,8 +285,8 @@ static void resolve_component(struct checker *checker, const struct components *
 	for (uint32_t i = components->first[component]; i < components->first[component + 1]; i++) {
 		struct declared *declared = &checker->declared[components->members[i]];
 		declared->resolved = registry_find(checker->registry, declared->definition->name, 0);
-		same = same && declared->resolved != NULL &&
-		       declared->resolved->fingerprint == declared->definition->fingerprint;
+		trust_record(checker, declared->definition);
+		same = same && declared->resolved != NULL && trust_repeats(declared->resolved, declared->definition);
 	}
 	for (uint32_t i = components->first[component]; !same && i < components->first[component + 1]; i++) {
 		struct declared *declared = &checker->declared[components->members[i]];
@@ -431,6 +432,9 @@ static int check_unit(struct registry *registry, uint64_t version, struct unit *
 	}
 	checker_init(&checker, unit, registry, &found);
 	unit->since = registry->since;
+	/* An older node would neither isolate the unit's work nor give its definitions the same versions. */
+	if (unit->registrar != REGISTRAR_UNRECORDED && unit->since < FEATURE_DEFAULT_ISOLATION)
+		unit->since = FEATURE_DEFAULT_ISOLATION;
 	checker.version = version;
 	checker.is_stored = registry->is_loading;
 	checker.attachments = attachments;
@@ -543,17 +547,18 @@ int registry_register_at(struct registry *registry, uint64_t version, const stru
                          const struct attachment *attachments, size_t attachment_count, bool dry_run,
                          struct registration *ret_registration, struct buffer *diagnostics, struct error *error)
 {
-	return registry_register_as(registry, version, false, files, file_count, attachments, attachment_count, dry_run,
-	                            ret_registration, diagnostics, error);
+	return registry_register_as(registry, version, false, REGISTRAR_UNRECORDED, files, file_count, attachments,
+	                            attachment_count, dry_run, ret_registration, diagnostics, error);
 }
 
-int registry_load_unit(struct registry *registry, uint64_t version, const struct source_file *files, size_t file_count,
-                       const struct attachment *attachments, size_t attachment_count,
-                       struct registration *ret_registration, struct buffer *diagnostics, struct error *error)
+int registry_load_unit(struct registry *registry, uint64_t version, enum registrar registrar,
+                       const struct source_file *files, size_t file_count, const struct attachment *attachments,
+                       size_t attachment_count, struct registration *ret_registration, struct buffer *diagnostics,
+                       struct error *error)
 {
 	registry->is_loading = true;
-	int result = registry_register_at(registry, version, files, file_count, attachments, attachment_count, false,
-	                                  ret_registration, diagnostics, error);
+	int result = registry_register_as(registry, version, false, registrar, files, file_count, attachments,
+	                                  attachment_count, false, ret_registration, diagnostics, error);
 	registry->is_loading = false;
 	return result;
 }
@@ -566,9 +571,10 @@ void registry_set_project(struct registry *registry, const struct definition *ne
 	definition->pruned = pruned;
 }
 
-int registry_register_as(struct registry *registry, uint64_t version, bool is_applied, const struct source_file *files,
-                         size_t file_count, const struct attachment *attachments, size_t attachment_count, bool dry_run,
-                         struct registration *ret_registration, struct buffer *diagnostics, struct error *error)
+int registry_register_as(struct registry *registry, uint64_t version, bool is_applied, enum registrar registrar,
+                         const struct source_file *files, size_t file_count, const struct attachment *attachments,
+                         size_t attachment_count, bool dry_run, struct registration *ret_registration,
+                         struct buffer *diagnostics, struct error *error)
 {
 	struct registration registration = {.count = 0};
 	int result = check_size(files, file_count, error);
@@ -577,6 +583,7 @@ int registry_register_as(struct registry *registry, uint64_t version, bool is_ap
 	if (version >= FEATURE_RELEASED_FILES && file_count == 1 && is_released_source(&files[0]))
 		return error_set(error, ERR_INVALID, "the name " RELEASED_PATH " is reserved; give the file another one");
 	struct unit *unit = unit_create(files, file_count);
+	unit->registrar = registrar;
 	bool plain_files = false;
 	/* No .flow file starts with a brace, so this does not change what older versions accepted. */
 	if (!is_applied && file_count == 1 && slice_is(files[0].path, DECLARATION_PATH) && is_object(files[0].text))
@@ -592,6 +599,7 @@ int registry_register_as(struct registry *registry, uint64_t version, bool is_ap
 		struct buffer warnings = BUFFER_EMPTY;
 		unit_destroy(unit);
 		unit = unit_create(files, file_count);
+		unit->registrar = registrar;
 		if (check_unit(registry, version, unit, attachments, attachment_count, &plain_files, &registration, &warnings,
 		               &ignored) == 0)
 			result = 0;
@@ -601,7 +609,9 @@ int registry_register_as(struct registry *registry, uint64_t version, bool is_ap
 		}
 		buffer_finish(&warnings);
 	}
-	if (result == 0 && !is_applied && (result = registration_check_owners(registry, &registration, error)) != 0) {
+	if (result == 0 &&
+	    ((result = trust_check(registry, unit, &registration, error)) != 0 ||
+	     (!is_applied && (result = registration_check_owners(registry, &registration, error)) != 0))) {
 		mem_free(registration.entries);
 		if (diagnostics != NULL)
 			buffer_clear(diagnostics); /* It has only warnings, which callers would show in place of the error. */

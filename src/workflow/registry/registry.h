@@ -53,9 +53,10 @@ int registry_register_at(struct registry *registry, uint64_t version, const stru
                          const struct attachment *attachments, size_t attachment_count, bool dry_run,
                          struct registration *ret_registration, struct buffer *diagnostics, struct error *error);
 /* The same for a unit that is stored. It may have mistakes that have become errors since it was registered. */
-int registry_load_unit(struct registry *registry, uint64_t version, const struct source_file *files, size_t file_count,
-                       const struct attachment *attachments, size_t attachment_count,
-                       struct registration *ret_registration, struct buffer *diagnostics, struct error *error);
+int registry_load_unit(struct registry *registry, uint64_t version, enum registrar registrar,
+                       const struct source_file *files, size_t file_count, const struct attachment *attachments,
+                       size_t attachment_count, struct registration *ret_registration, struct buffer *diagnostics,
+                       struct error *error);
 void registration_finish(struct registration *registration);
 
 /* The state machine version that the registered units need; 0: any. */

@@ -19,6 +19,7 @@ struct unit {
 	size_t job_count, job_capacity;
 	struct overrides *overrides; /* of the calls that were compiled */
 	uint32_t since;              /* the state machine version that it and the units before it need */
+	enum registrar registrar;
 	struct unit *next; /* of the registry's list */
 };
 

@@ -1,9 +1,10 @@
-/* The isolation settings of a process or job: `user`, `sandbox`, `read_only`, `writable` and `image`. The node
- * that runs the work combines them with its own options (executor/calls/isolation_policy.h). */
+/* The isolation settings of a process or job: `user`, `sandbox`, `read_only`, `writable`, `image` and `trusted`.
+ * The node that runs the work combines them with its own options (executor/calls/isolation_policy.h). */
 #ifndef CLUSTERD_WORKFLOW_ISOLATION_H
 #define CLUSTERD_WORKFLOW_ISOLATION_H
 
 #include "base/arena.h"
+#include "records/registrar.h"
 #include "workflow/jobs/container.h"
 #include "workflow/jobs/image.h"
 
@@ -18,6 +19,8 @@ enum sandbox_setting { SANDBOX_UNSET, SANDBOX_ON, SANDBOX_OFF }; /* sent in a Ta
 enum init_setting { INIT_OURS, INIT_IF_NEEDED /* only without an OCI runtime */, INIT_NEVER };
 
 struct isolation_settings {
+	enum registrar registrar; /* The registry sets it; see workflow/registry/trust.h. */
+	bool trusted;
 	struct slice user; /* empty: not set */
 	enum sandbox_setting sandbox;
 	struct slice *read_only;
@@ -38,6 +41,12 @@ static inline bool isolation_asks_for_sandbox(const struct isolation_settings *s
 {
 	return settings->sandbox == SANDBOX_ON ||
 	       (settings->sandbox == SANDBOX_UNSET && settings->read_only_count + settings->writable_count > 0);
+}
+
+/* Whether the work must avoid the nodes that have TAG_NO_ISOLATION. */
+static inline bool isolation_is_required(const struct isolation_settings *settings)
+{
+	return settings->registrar == REGISTRAR_WRITER && !isolation_asks_for_sandbox(settings);
 }
 
 bool isolation_user_is_valid(struct slice name);

@@ -28,7 +28,7 @@ static const char *const in_settings[] = {
 	"stdout", "result", "on", "nodes", "datacenter", "count", "group", "workers", "max_failures", "user", "sandbox",
 	"read_only", "writable", "ports", "network", "aliases", "outbound", "init", "read_only_root", "directory", "host_name",
 	"hosts", "file_modes", "mounts", "capabilities", "allow_calls", "sysctls", "keys", "output", "indexes", "stdin",
-	NULL};
+	"trusted", "access", NULL};
 static const char *const left_out[] = {
 	/* resources and placement */
 	"cpu", "cpu_limit", "memory", "gpus", "resources", "processes", "disk", "root_disk", "ulimits", "placement",
@@ -292,6 +292,8 @@ static void add_isolation(struct key_writer *writer)
 	buffer_append_u32(&writer->bytes, isolation->sandbox);
 	add_texts(writer, isolation->read_only, isolation->read_only_count);
 	add_texts(writer, isolation->writable, isolation->writable_count);
+	if (isolation->trusted)
+		add_text(writer, SLICE("trusted"));
 }
 
 static void add_stdin(struct key_writer *writer)

@@ -9,9 +9,11 @@
 
 #include <string.h>
 
-static int print_unit(void *context, uint64_t id, struct slice files, struct slice attachments)
+static int print_unit(void *context, const struct catalog_unit *unit)
 {
-	buffer_format(context, "%llu %.*s %.*s;", (unsigned long long)id, SLICE_ARGS(files), SLICE_ARGS(attachments));
+	assert_int_equal(unit->registrar, REGISTRAR_ADMIN);
+	buffer_format(context, "%llu %.*s %.*s;", (unsigned long long)unit->id, SLICE_ARGS(unit->files),
+	              SLICE_ARGS(unit->attachments));
 	return 0;
 }
 
@@ -20,9 +22,13 @@ static void units_come_in_the_order_of_their_ids(void **state)
 	struct fixture *fixture = *state;
 	struct buffer seen = BUFFER_EMPTY;
 	begin(fixture);
-	must(fixture, catalog_unit_insert(fixture->catalog, 2, SLICE("[2]"), SLICE("[]"), 7));
-	must(fixture, catalog_unit_insert(fixture->catalog, 1, SLICE("[1]"), SLICE("[{}]"), 7));
-	assert_int_equal(catalog_unit_insert(fixture->catalog, 1, SLICE("[1]"), SLICE("[]"), 7), ERR_EXISTS);
+	must(fixture, catalog_unit_insert(fixture->catalog,
+	                                  &(struct catalog_unit){2, SLICE("[2]"), SLICE("[]"), REGISTRAR_ADMIN}, 7));
+	must(fixture, catalog_unit_insert(fixture->catalog,
+	                                  &(struct catalog_unit){1, SLICE("[1]"), SLICE("[{}]"), REGISTRAR_ADMIN}, 7));
+	assert_int_equal(catalog_unit_insert(fixture->catalog,
+	                                     &(struct catalog_unit){1, SLICE("[1]"), SLICE("[]"), REGISTRAR_ADMIN}, 7),
+	                 ERR_EXISTS);
 	commit(fixture);
 	must(fixture, catalog_units(fixture->catalog, print_unit, &seen));
 	assert_string_equal(buffer_string(&seen), "1 [1] [{}];2 [2] [];");
@@ -35,13 +41,17 @@ static void units_are_found_by_their_number_wherever_ids_have_a_gap(void **state
 	struct buffer files = BUFFER_EMPTY;
 	struct buffer attachments = BUFFER_EMPTY;
 	begin(fixture);
-	must(fixture, catalog_unit_insert(fixture->catalog, 1, SLICE("[1]"), SLICE("[]"), 7));
-	must(fixture, catalog_unit_insert(fixture->catalog, 4294967298, SLICE("[2]"), SLICE("[{}]"), 7)); /* after a restore */
+	must(fixture, catalog_unit_insert(fixture->catalog,
+	                                  &(struct catalog_unit){1, SLICE("[1]"), SLICE("[]"), REGISTRAR_ADMIN}, 7));
+	must(fixture,
+	     catalog_unit_insert(fixture->catalog,
+	                         &(struct catalog_unit){4294967298, SLICE("[2]"), SLICE("[{}]"), REGISTRAR_ADMIN},
+	                         7)); /* after a restore */
 	commit(fixture);
-	must(fixture, catalog_unit_read(fixture->catalog, 2, &files, &attachments));
+	must(fixture, catalog_unit_read(fixture->catalog, 2, &files, &attachments, NULL));
 	assert_string_equal(buffer_string(&files), "[2]");
 	assert_string_equal(buffer_string(&attachments), "[{}]");
-	assert_int_equal(catalog_unit_read(fixture->catalog, 3, &files, &attachments), ERR_NOT_FOUND);
+	assert_int_equal(catalog_unit_read(fixture->catalog, 3, &files, &attachments, NULL), ERR_NOT_FOUND);
 	buffer_finish(&files);
 	buffer_finish(&attachments);
 }

@@ -228,7 +228,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO meta VALUES ('a', 1)",
 		"UPDATE meta SET value = '1' WHERE key = 'a'",
 		"INSERT INTO setting VALUES ('a', 'b')",
-		"INSERT INTO unit VALUES (1, '[]', '[]', 5)",
+		"INSERT INTO unit VALUES (1, '[]', '[]', 5, 1)",
 		"INSERT INTO file VALUES ('a', 0, x'00')",
 		"INSERT INTO file VALUES ('b', 0, x'')",
 		"INSERT INTO private_file VALUES ('a', 1, NULL, x'00')",
@@ -241,7 +241,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO build (job, build, state, created_ms) VALUES ('j', 1, 'current', 1)",
 		"INSERT INTO task_build VALUES ('p', 1, 'j', 1)",
 		"INSERT INTO verdict VALUES (1, 1, 'ready', 'complete', NULL, 1, NULL, 1)",
-		"INSERT INTO project_source VALUES ('p', 1, '', '[]', '[]', NULL, NULL)",
+		"INSERT INTO project_source VALUES ('p', 1, '', '[]', '[]', NULL, NULL, 1)",
 		"INSERT INTO project_definition VALUES ('n', 'p', 1, 0)",
 		"INSERT INTO route_order VALUES ('j', 2, 1)",
 		"INSERT INTO waiting_part VALUES (1, 1, 1, 1, 1, 'n', NULL, 't')",
@@ -252,7 +252,8 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO unhandled_signal VALUES ('p', 1, 1, 1)",
 		"INSERT INTO host_path VALUES ('j', 0, '/p', 'n', 's')",
 		"INSERT INTO value_types VALUES (1, 'args', 0, '{}')",
-		"INSERT INTO unpublished_event (seq, finished_ms, instance, time_ms, kind) VALUES (1, 1, 1, 1, 'start')",
+		"INSERT INTO unpublished_event (seq, finished_ms, instance, time_ms, kind) VALUES (1, 1, 1, 1, "
+		"'start')",
 		"INSERT INTO remembered_key VALUES (1, 'k', 'W', 'completed', 1, 1)",
 		"INSERT INTO early_expiry VALUES ('p', 1)",
 		"UPDATE pi_instance SET keep_id = 1",
@@ -353,7 +354,8 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"UPDATE volume SET stamp = '1'",
 		"INSERT INTO project VALUES ('p', 1, 1, NULL, NULL)",
 		"INSERT INTO project_revision VALUES ('p', 1, 'up', 1, '[]', 0, NULL)",
-		"INSERT INTO project_service (job_name, project, service, target, version, count, job, entry, step, state, reason)"
+		"INSERT INTO project_service (job_name, project, service, target, version, count, job, entry, step, "
+		"state, reason)"
 		" VALUES ('j', 'p', 's', 1, 1, 1, NULL, 1, 'up', 'done', NULL)",
 		"INSERT INTO definition_reference VALUES ('j', 1, 'secret', 's', 0)",
 		"INSERT INTO personal_settings VALUES ('user-a', 1, '', 0, NULL, 1)",

@@ -197,13 +197,16 @@ static void agent_that_becomes_a_server_begins_with_an_empty_catalog(void **stat
 	config.join_count = 1;
 	open_data();
 	assert_int_equal(catalog_begin(data.catalog), 0);
-	assert_int_equal(catalog_unit_insert(data.catalog, 1, SLICE("[]"), SLICE("[]"), 0), 0);
+	assert_int_equal(catalog_unit_insert(data.catalog,
+	                                     &(struct catalog_unit){1, SLICE("[]"), SLICE("[]"), REGISTRAR_ADMIN}, 0),
+	                 0);
 	assert_int_equal(catalog_commit(data.catalog), 0);
 	open_data();
-	assert_int_equal(catalog_unit_read(data.catalog, 1, &files, &attachments), 0); /* an agent keeps what it has */
+	assert_int_equal(catalog_unit_read(data.catalog, 1, &files, &attachments, NULL),
+	                 0); /* an agent keeps what it has */
 	config.agent = false;
 	open_data();
-	assert_int_equal(catalog_unit_read(data.catalog, 1, &files, &attachments), ERR_NOT_FOUND);
+	assert_int_equal(catalog_unit_read(data.catalog, 1, &files, &attachments, NULL), ERR_NOT_FOUND);
 	buffer_finish(&files);
 	buffer_finish(&attachments);
 }

@@ -402,7 +402,7 @@ static void task_of_release_0_5_keeps_its_volumes_isolation_and_check(void **sta
 	assert_true(allocations_use_volume(fixture.allocations, SLICE("web"), SLICE("data"), 0));
 	assert_true(allocations_use_volume(fixture.allocations, SLICE(SHARED_VOLUME_JOB), SLICE("media"), 0));
 	assert_false(allocations_use_volume(fixture.allocations, SLICE(SHARED_VOLUME_JOB), SLICE("other"), 0));
-	assert_int_equal(allocations_find_isolation(fixture.allocations, 1, &request, NULL), 0);
+	assert_int_equal(allocations_find_isolation(fixture.allocations, 1, NULL, &request, NULL), 0);
 	assert_true(request.sandbox && request.network && request.image_directory && slice_is(request.user, "www"));
 	assert_true(slice_is(request.image, "/images/a") && slice_is(request.directory, "/srv"));
 	assert_true(request.ulimits[7].set && request.ulimits[7].soft == 64 && request.ulimits[7].hard == UINT64_MAX);

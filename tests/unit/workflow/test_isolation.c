@@ -8,6 +8,8 @@
 #include "base/memory.h"
 #include "registry_fixture.h"
 #include "workflow/jobs/job.h"
+#include "workflow/registry/owners.h"
+#include "workflow/registry/trust.h"
 
 static struct registry_fixture fixture;
 
@@ -94,12 +96,80 @@ static void invalid_settings_are_refused(void **state)
 	}
 }
 
+/* Returns the version that the first definition has afterwards, or NULL if the registration is refused. */
+static const struct definition *registered_by(enum registrar registrar, const char *source)
+{
+	const struct source_file file = {SLICE("a.flow"), slice_of(source)};
+	struct registration registration;
+	struct error error;
+	if (registry_register_as(fixture.registry, MACHINE_VERSION, false, registrar, &file, 1, NULL, 0, false,
+	                         &registration, NULL, &error) != 0) {
+		assert_int_equal(error.code, ERR_DENIED);
+		return NULL;
+	}
+	const struct definition *definition = registration.entries[0].definition;
+	registration_finish(&registration);
+	return definition;
+}
+
+static bool avoids(const struct definition *job, const char *tag)
+{
+	for (uint32_t i = 0; i < job->job->on_count; i++) {
+		if (job->job->on[i].without && slice_is(job->job->on[i].text, tag))
+			return true;
+	}
+	return false;
+}
+
+static void same_text_gets_a_version_only_for_other_trust(void **state)
+{
+	(void)state;
+	static const char plain[] = "job j { exec = [\"a\"] }";
+	static const char sandboxed[] = "job j { exec = [\"a\"] sandbox = true }";
+	const struct definition *stored = registered_by(REGISTRAR_UNRECORDED, plain);
+	assert_true(trust_is_implied(stored) && stored->job->on_count == 0);
+	const struct definition *writers = registered_by(REGISTRAR_WRITER, plain);
+	assert_true(writers->version == 2 && !trust_is_implied(writers));
+	assert_true(writers->job->task_hash != stored->job->task_hash);
+	assert_true(avoids(writers, "clusterd.before-0.11") && avoids(writers, TAG_NO_ISOLATION));
+	assert_int_equal(writers->since, FEATURE_DEFAULT_ISOLATION);
+	const struct definition *admins = registered_by(REGISTRAR_ADMIN, plain);
+	assert_true(admins->version == 3 && admins->job->task_hash == writers->job->task_hash);
+	assert_true(avoids(admins, "clusterd.before-0.11") && !avoids(admins, TAG_NO_ISOLATION));
+	assert_ptr_equal(registered_by(REGISTRAR_WRITER, plain), admins);
+	stored = registered_by(REGISTRAR_UNRECORDED, sandboxed);
+	assert_false(trust_is_implied(stored));
+	assert_ptr_equal(registered_by(REGISTRAR_WRITER, sandboxed), stored);
+	assert_ptr_equal(registered_by(REGISTRAR_ADMIN, sandboxed), stored);
+}
+
+static void variant_of_a_writers_process_stays_a_writers(void **state)
+{
+	(void)state;
+	registered_by(REGISTRAR_WRITER, "process A() -> Text { exec = [\"a\"] }");
+	assert_null(registered_by(REGISTRAR_ADMIN, "process B = A { trusted = true }"));
+	const struct definition *variant = registered_by(REGISTRAR_ADMIN, "process B = A { timeout = 1s }");
+	assert_int_equal(variant->settings.isolation.registrar, REGISTRAR_WRITER);
+}
+
+static void writer_sets_no_variables_of_a_stored_process(void **state)
+{
+	(void)state;
+	static const char call[] = "workflow W() -> Text { A() with { env = {X: \"1\"} } }";
+	registered_by(REGISTRAR_UNRECORDED, "process A() -> Text { exec = [\"a\"] }");
+	assert_null(registered_by(REGISTRAR_WRITER, call));
+	assert_non_null(registered_by(REGISTRAR_ADMIN, call));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(variant_inherits_and_can_opt_out, setup, teardown),
 		cmocka_unit_test_setup_teardown(old_nodes_get_no_isolated_work, setup, teardown),
 		cmocka_unit_test_setup_teardown(invalid_settings_are_refused, setup, teardown),
+		cmocka_unit_test_setup_teardown(same_text_gets_a_version_only_for_other_trust, setup, teardown),
+		cmocka_unit_test_setup_teardown(variant_of_a_writers_process_stays_a_writers, setup, teardown),
+		cmocka_unit_test_setup_teardown(writer_sets_no_variables_of_a_stored_process, setup, teardown),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

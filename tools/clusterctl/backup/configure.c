@@ -99,10 +99,18 @@ static void write_text(struct buffer *out, const char *before, const char *text,
 	buffer_append_string(out, behind);
 }
 
-/* `node` is the default for --node. The task needs the node's socket, so it has no sandbox. */
-static void begin_job(struct buffer *out, const struct arguments *arguments, const char *name, const char *node)
+/* A cluster lacks the setting `trusted` until its upgrade from release 0.10 is complete. */
+static bool has_trust(struct backup *backup)
 {
-	buffer_format(out, "job %s {\n  sandbox = false\n  retries = 0\n  env = {", name);
+	return cluster_has_feature(context_of(backup), FEATURE_DEFAULT_ISOLATION) > 0;
+}
+
+/* `node` is the default for --node. The task needs the node's socket, so it must be trusted. */
+static void begin_job(struct backup *backup, struct buffer *out, const char *name, const char *node)
+{
+	const struct arguments *arguments = arguments_of(backup);
+	buffer_format(out, "job %s {\n  sandbox = false\n%s  retries = 0\n  env = {", name,
+	              has_trust(backup) ? "  trusted = true\n" : "");
 	write_entry(out, SLICE(BACKUP_LIMIT_VARIABLE), flag_or(arguments, "--time-limit", "12h"));
 	if (flag_given(arguments, "--verify-every"))
 		write_entry(out, SLICE(BACKUP_EVERY_VARIABLE), flag_value(arguments, "--verify-every"));
@@ -123,9 +131,9 @@ static void begin_job(struct buffer *out, const struct arguments *arguments, con
 	buffer_append_string(out, node != NULL || flag_given(arguments, "--node") ? "]\n" : "");
 }
 
-static void write_tool(struct buffer *out, const struct arguments *arguments, const char *name, const char *node)
+static void write_tool(struct backup *backup, struct buffer *out, const char *name, const char *node)
 {
-	begin_job(out, arguments, name, node);
+	begin_job(backup, out, name, node);
 	buffer_append_string(out, "  parameters = {request: Text}\n"
 	                          "  exec = [\"clusterctl\", \"backup\", \"task\", request]\n}\n");
 }
@@ -141,7 +149,7 @@ static void write_schedule(struct backup *backup, struct buffer *out, const char
 			words[count++] = backup_format(backup, "%s=%ld", backup_keep_options[i],
 			                               strtol(number, NULL, 10));
 	}
-	begin_job(out, arguments, BACKUP_JOB, node);
+	begin_job(backup, out, BACKUP_JOB, node);
 	write_text(out, "  type = periodic\n  schedule = ", flag_or(arguments, "--schedule", "0 3 * * *"), "\n");
 	write_text(out, "  timezone = ", flag_or(arguments, "--timezone", "UTC"), "\n");
 	write_text(out, "  exec = [\"clusterctl\", \"backup\", \"task\", ",
@@ -211,11 +219,12 @@ static int create_keys(struct backup *backup)
 	return code;
 }
 
-/* Only `admin` can approve. Nodes that are not strict need no approval. */
+/* Without `trusted`, a strict node needs an approval, which only `admin` can give. */
 static void approve(struct backup *backup, const char *digests, enum part_time time)
 {
-	parts_append(context_of(backup), PART_BACKUP_APPROVAL, time, BACKUP_APPROVAL_SETTING, slice_of(digests))
-		->if_permitted = true;
+	if (!has_trust(backup))
+		parts_append(context_of(backup), PART_BACKUP_APPROVAL, time, BACKUP_APPROVAL_SETTING, slice_of(digests))
+			->if_permitted = true;
 }
 
 static int switch_jobs(struct backup *backup, const struct buffer *tool, const struct buffer *schedule,
@@ -234,7 +243,7 @@ static int run_setup(struct backup *backup, const char *node, const char *const 
 {
 	struct buffer setup = BUFFER_EMPTY;
 	uint32_t version = 0;
-	write_tool(&setup, arguments_of(backup), BACKUP_SETUP_JOB, node);
+	write_tool(backup, &setup, BACKUP_SETUP_JOB, node);
 	int code = register_setup(backup, &setup, &version);
 	if (code == EXIT_DONE) {
 		approve(backup,
@@ -271,7 +280,7 @@ static int install_jobs(struct backup *backup, const char *node)
 	struct buffer tool = BUFFER_EMPTY;
 	struct buffer schedule = BUFFER_EMPTY;
 	const char *before;
-	write_tool(&tool, arguments_of(backup), BACKUP_TOOL_JOB, node);
+	write_tool(backup, &tool, BACKUP_TOOL_JOB, node);
 	write_schedule(backup, &schedule, node);
 	const char *after = backup_format(backup, "%s %s", backup_approval_of(backup, buffer_slice(&schedule)),
 	                                  backup_approval_of(backup, buffer_slice(&tool)));
@@ -366,7 +375,8 @@ static int try_password(struct backup *backup)
 	if (code == EXIT_DONE)
 		code = backup_query(backup, SETTING_VALUE, BACKUP_APPROVAL_SETTING, &before);
 	parts_begin(context);
-	if (code == EXIT_DONE && (code = run_setup(backup, NULL, WORDS("try-password"), before, "")) == EXIT_DONE)
+	if (code == EXIT_DONE && (code = run_setup(backup, NULL, WORDS("try-password"), before, "")) == EXIT_DONE &&
+	    !has_trust(backup))
 		try_ask(context,
 		        REQUEST(set_setting, SetSetting, .name = unconst(BACKUP_APPROVAL_SETTING),
 		                .value = unconst(before)),

@@ -89,8 +89,10 @@ bool local_node_start(struct monitor *monitor, const char *data_dir)
 	char *program = local_node_find_daemon();
 	if (program == NULL)
 		return false;
-	const char *words[6] = {program, "--data-dir", data_dir};
+	const char *words[7] = {program, "--data-dir", data_dir};
 	int count = 3;
+	if (!is_configured("CLUSTERD_TRUST_ALL") && !is_configured("CLUSTERD_SANDBOX_STRICT"))
+		words[count++] = "--trust-all";
 	if (!is_configured("CLUSTERD_LOG_LEVEL"))
 		words[count++] = "--log-level=warning";
 	if (!is_configured("CLUSTERD_LISTEN") && default_port_is_taken()) {

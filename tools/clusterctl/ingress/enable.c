@@ -15,6 +15,7 @@
 #include "os/file.h"
 #include "queries/jobs.h"
 #include "queries/workflows.h"
+#include "workflows/registration.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -247,7 +248,8 @@ static int stop_job(struct context *context, const char *name, const char *type)
 	return code;
 }
 
-/* Approves exactly the versions that it has registered. If another one is run in their place, strict nodes refuse it.
+/* This is for a cluster whose upgrade from release 0.10 is not complete, and which therefore lacks `trusted`.
+ * It approves exactly the versions that it has registered. If another one is run in their place, strict nodes refuse it.
  * The registry keeps an existing version whose fingerprint is equal, and that could be forged, so the text is compared. */
 static int approve(struct enabling *enabling, struct slice text, struct slice registered)
 {
@@ -279,6 +281,7 @@ static int register_jobs(struct enabling *enabling)
 	struct buffer answer = BUFFER_EMPTY;
 	struct json_writer json = {.out = &front};
 	char own_path[PATH_MAX];
+	bool has_trust = cluster_has_feature(context, FEATURE_DEFAULT_ISOLATION) > 0;
 	json_begin_object(&json, NULL);
 	json_write_string(&json, "program", enabling->program);
 	json_write_uint(&json, "http_port", enabling->http_port);
@@ -289,14 +292,14 @@ static int register_jobs(struct enabling *enabling)
 	ingress_write_jobs(
 		&(struct ingress_jobs){realpath("/proc/self/exe", own_path) != NULL ? own_path : "clusterctl",
 	                               buffer_string(&enabling->nodes), buffer_string(&front), CERTIFICATES_JOB,
-	                               enabling->email != NULL},
+	                               enabling->email != NULL, has_trust},
 		&text);
 	char *path = mem_format("%s/ingress.flow", enabling->temporary);
 	int code = ingress_write_file(enabling->temporary, "/" INGRESS_TEMPLATE, SLICE(INGRESS_TEMPLATE_TEXT),
 	                              &context->error);
-	if (code == 0)
+	if (code == 0 && !has_trust)
 		code = register_text(context, path, buffer_slice(&text), REGISTRATION_ONLY, &answer);
-	if (code == 0)
+	if (code == 0 && !has_trust)
 		code = approve(enabling, buffer_slice(&text), buffer_slice(&answer));
 	buffer_clear(&answer);
 	if (code == 0)

@@ -8,6 +8,7 @@
 #include "catalog/tables/secrets.h"
 #include "queries/reuse.h"
 #include "workflow/jobs/image_name.h"
+#include "workflows/registration.h"
 
 #define KEYS_AT_ONCE 500
 #define HASHES_AT_ONCE 4000
@@ -146,8 +147,10 @@ int dry_run_find_earlier_calls(struct dry_run *run)
 
 static int copy_unit(struct dry_run *run, struct slice row)
 {
-	return check_written(run, catalog_unit_insert(run->catalog, (uint64_t)json_get_number(row, "id"),
-	                                              json_get(row, "files"), json_get(row, "attachments"), 0));
+	const struct catalog_unit unit = {(uint64_t)json_get_number(row, "id"), json_get(row, "files"),
+	                                  json_get(row, "attachments"),
+	                                  (enum registrar)json_get_number(row, "registrar")};
+	return check_written(run, catalog_unit_insert(run->catalog, &unit, 0));
 }
 
 static int copy_secret(struct dry_run *run, struct slice row)
@@ -180,7 +183,8 @@ static int open_forecast(struct dry_run *run, struct slice cluster)
 
 int dry_run_open(struct dry_run *run)
 {
-	int code = read_rows(run, DRY_RUN_UNITS, NULL, copy_unit);
+	bool has_registrars = cluster_has_feature(run->context, FEATURE_DEFAULT_ISOLATION) > 0;
+	int code = read_rows(run, has_registrars ? DRY_RUN_UNITS_WITH_REGISTRAR : DRY_RUN_UNITS, NULL, copy_unit);
 	if (code == 0)
 		code = read_rows(run, DRY_RUN_SECRETS, NULL, copy_secret);
 	if (code == 0)

@@ -25,7 +25,7 @@ static void append_column(sqlite3_stmt *statement, int column, struct buffer *ou
 }
 
 int catalog_personal_settings_read(struct catalog *catalog, struct slice name, uint32_t version,
-                                   struct buffer *settings, bool *ret_confined)
+                                   struct buffer *settings, bool *ret_confined, bool *ret_by_writer)
 {
 	sqlite3_stmt *statement;
 	bool found = false;
@@ -34,6 +34,7 @@ int catalog_personal_settings_read(struct catalog *catalog, struct slice name, u
 	while (statement_next(catalog, statement, &result)) {
 		append_column(statement, 0, settings);
 		*ret_confined = sqlite3_column_int(statement, 1) != 0;
+		*ret_by_writer = sqlite3_column_int(statement, 1) == 2;
 		found = true;
 	}
 	return result == 0 && !found ? ERR_NOT_FOUND : result;

@@ -13,7 +13,7 @@
 	FIRST(struct slice, name, name) \
 	NEXT(uint32_t, version, number) \
 	NEXT(struct slice, settings, name) \
-	NEXT(bool, confined, number) \
+	NEXT(uint32_t, confined, number) /* This is 2 if the job is also `by_writer`. */ \
 	NEXT(msec, timeout_ms, optional) \
 	NEXT(uint64_t, jobs, number)
 struct catalog_personal_settings { ROW_MEMBERS(PERSONAL_SETTINGS_COLUMNS) };
@@ -56,7 +56,7 @@ int catalog_personal_version(struct catalog *catalog, const struct catalog_perso
 int catalog_personal_settings_use(struct catalog *catalog, const struct catalog_personal_settings *row);
 /* Appends the settings. Returns ERR_NOT_FOUND if there is no such version. */
 int catalog_personal_settings_read(struct catalog *catalog, struct slice name, uint32_t version,
-                                   struct buffer *settings, bool *ret_confined);
+                                   struct buffer *settings, bool *ret_confined, bool *ret_by_writer);
 
 /* With an empty envelope, the job takes over the existing input of that name. */
 int catalog_personal_input_use(struct catalog *catalog, struct slice name, uint64_t job, struct slice envelope);

@@ -187,6 +187,7 @@ int catalog_project_source_read(struct catalog *catalog, struct project *project
 	if ((result = statement_row(catalog, row)) == 1) {
 		ret_source->files = keep(&project->arena, row, 0);
 		ret_source->attachments = keep(&project->arena, row, 1);
+		ret_source->registrar = (enum registrar)column_number(row, 2);
 	}
 	return end(row, result);
 }
@@ -196,7 +197,8 @@ int catalog_project_source_put(struct catalog *catalog, const struct project *pr
 {
 	int result = STATEMENT_RUN(catalog, STATEMENT_PROJECT_SOURCE_PUT, sql_name(project->name),
 	                           sql_number(project->revision), sql_name(source->summary), sql_name(source->files),
-	                           sql_name(source->attachments), sql_filled(source->message));
+	                           sql_name(source->attachments), sql_filled(source->message),
+	                           sql_number(source->registrar));
 	if (result != 0)
 		return result;
 	return STATEMENT_RUN(catalog, STATEMENT_PROJECT_SOURCES_PRUNE, sql_name(project->name),

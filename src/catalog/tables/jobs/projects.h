@@ -6,6 +6,7 @@
 #include "base/arena.h"
 #include "base/time.h"
 #include "catalog/tables/columns.h"
+#include "records/registrar.h"
 
 #include <stdint.h>
 
@@ -26,8 +27,8 @@
 	X(STATEMENT_PROJECT_READ, "SELECT revision, entry, volumes, EXISTS (SELECT 1 FROM project_source WHERE project = ?1)" \
 	  ", strict FROM project WHERE name = ?1") \
 	X(STATEMENT_PROJECT_SOURCE_READ, \
-	  "SELECT files, attachments FROM project_source WHERE project = ?1 AND revision = ?2") \
-	X(STATEMENT_PROJECT_SOURCE_PUT, "INSERT INTO project_source VALUES (?1, ?2, ?3, ?4, ?5, ?6, NULL)") \
+	  "SELECT files, attachments, " SQL_REGISTRAR " FROM project_source WHERE project = ?1 AND revision = ?2") \
+	X(STATEMENT_PROJECT_SOURCE_PUT, "INSERT INTO project_source VALUES (?1, ?2, ?3, ?4, ?5, ?6, NULL, " SQL_BY_ADMIN_OF("?7") ")") \
 	X(STATEMENT_PROJECT_KEEP_OUTCOME, "UPDATE project_source SET outcome = coalesce((SELECT nullif(outcome, 'pending')" \
 	  " FROM applied_revision WHERE project = ?1 AND revision = ?2), outcome, 'interrupted') WHERE project = ?1 AND revision = ?2") \
 	X(STATEMENT_PROJECT_KEEP_RESULT, "UPDATE project_source SET outcome = coalesce((SELECT outcome FROM applied_revision" \
@@ -160,6 +161,7 @@ struct project_source {
 	struct slice files, attachments;
 	struct slice summary; /* of its changes; only written */
 	struct slice message; /* of the user; only written */
+	enum registrar registrar;
 };
 
 /* The data of `files` is NULL if the revision is not kept. */

@@ -51,13 +51,14 @@ int catalog_unit_versions(struct catalog *catalog, uint64_t unit,
 
 /* The rows are deleted and inserted again. SQLite merges pages only after a deletion, so an update could leave each small
  * row on a page of its own. */
-int catalog_unit_replace(struct catalog *catalog, uint64_t unit, struct slice files)
+int catalog_unit_replace(struct catalog *catalog, uint64_t unit, struct slice files, enum registrar registrar)
 {
 	uint64_t registered = 0;
+	const struct catalog_unit row = {unit, files, SLICE("[]"), registrar};
 	int result = STATEMENT_NUMBER(catalog, STATEMENT_UNIT_TIME, &registered, sql_number(unit));
 	if (result == 0)
 		result = STATEMENT_RUN(catalog, STATEMENT_UNIT_DELETE, sql_number(unit));
 	if (result == 0)
-		result = catalog_unit_insert(catalog, unit, files, SLICE("[]"), (msec)registered);
+		result = catalog_unit_insert(catalog, &row, (msec)registered);
 	return result != 0 ? result : STATEMENT_RUN(catalog, STATEMENT_UNIT_SOURCES_DELETE, sql_number(unit));
 }

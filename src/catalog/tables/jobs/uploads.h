@@ -19,6 +19,6 @@ int catalog_released_units(struct catalog *catalog, struct slice name, void (*ea
 int catalog_unit_versions(struct catalog *catalog, uint64_t unit,
                           void (*each)(void *context, struct slice name, uint32_t version), void *context);
 /* Gives a unit other source files and no attachments, and deletes the sources of its versions. */
-int catalog_unit_replace(struct catalog *catalog, uint64_t unit, struct slice files);
+int catalog_unit_replace(struct catalog *catalog, uint64_t unit, struct slice files, enum registrar registrar);
 
 #endif

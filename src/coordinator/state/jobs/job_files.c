@@ -60,7 +60,7 @@ static void add_version(void *context, struct slice name, uint32_t version)
 	released_write_line(job, &reduction->source);
 }
 
-static int replace_source(struct machine *machine, uint64_t unit, struct slice source)
+static int replace_source(struct machine *machine, uint64_t unit, struct slice source, enum registrar registrar)
 {
 	struct buffer files = BUFFER_EMPTY;
 	struct json_writer json = {.out = &files};
@@ -70,7 +70,7 @@ static int replace_source(struct machine *machine, uint64_t unit, struct slice s
 	json_write_slice(&json, "text", source);
 	json_end_object(&json);
 	json_end_array(&json);
-	int code = catalog_unit_replace(machine->catalog, unit, buffer_slice(&files));
+	int code = catalog_unit_replace(machine->catalog, unit, buffer_slice(&files), registrar);
 	buffer_finish(&files);
 	return code;
 }
@@ -81,7 +81,8 @@ static int reduce_unit(struct machine *machine, uint64_t unit)
 	struct reduction reduction = {.machine = machine, .possible = true};
 	int code = catalog_unit_versions(machine->catalog, unit, add_version, &reduction);
 	if (code == 0 && reduction.possible)
-		code = replace_source(machine, unit, buffer_slice(&reduction.source));
+		code = replace_source(machine, unit, buffer_slice(&reduction.source),
+		                      reduction.job->job->isolation.registrar);
 	if (code == 0 && reduction.possible)
 		registry_release_unit(machine->registry, reduction.job);
 	buffer_finish(&reduction.source);

@@ -133,9 +133,13 @@ static int skip_completed(struct machine *machine, struct job *job, const struct
 }
 
 /* Registers the submitted job again with the new settings. Leaves `*definition` as it is if it refuses. */
-static int register_changed(struct machine *machine, struct slice changes, const struct definition **definition,
-                            struct error *refusal)
+static int register_changed(struct machine *machine, const Log__JobControl *control,
+                            const struct definition **definition, struct error *refusal)
 {
+	struct slice changes = to_slice(control->text);
+	/* The command stays that of the job's registrar, so a retry by `admin` gives it no more trust. */
+	uint32_t registrar = control->registrar == REGISTRAR_ADMIN ? (*definition)->job->isolation.registrar
+	                                                           : control->registrar;
 	struct slice name = (*definition)->name;
 	const struct definition *newest = registry_find(machine->registry, name, 0);
 	struct buffer text = BUFFER_EMPTY, diagnostics = BUFFER_EMPTY;
@@ -152,7 +156,7 @@ static int register_changed(struct machine *machine, struct slice changes, const
 	else if (job_settings_change((*definition)->source, changes, &text, refusal) == 0)
 		buffer_append_string(&text, "}\n");
 	Log__SourceFile file = LOG_SOURCE_FILE(.path = BYTES("submit"), .text = to_bytes(buffer_slice(&text)));
-	const Log__Entry command = ENTRY_REGISTER(.files = LOG_ONE(&file), .n_files = 1);
+	const Log__Entry command = ENTRY_REGISTER(.files = LOG_ONE(&file), .n_files = 1, .registrar = registrar);
 	if (refusal->code == 0)
 		code = register_unit(machine, &command, &registration, &diagnostics, &answer);
 	if (code == 0 && refusal->code == 0 && answer.code == 0) {
@@ -173,8 +177,7 @@ static int begin_registered(struct machine *machine, const Log__JobControl *cont
                             struct job **ret_job, struct error *refusal)
 {
 	struct slice args = buffer_slice(&last->args);
-	int code = control->text.len != 0 ? register_changed(machine, to_slice(control->text), &definition, refusal)
-	                                  : 0;
+	int code = control->text.len != 0 ? register_changed(machine, control, &definition, refusal) : 0;
 	if (code != 0 || refusal->code != 0)
 		return code;
 	if (last->parent != 0)
@@ -192,9 +195,13 @@ static int begin_personal(struct machine *machine, const Log__JobControl *contro
 	                                .input_name = buffer_slice(&last->input_name)};
 	buffer_append_string(&old, "job old { ");
 	int code = catalog_personal_settings_read(machine->catalog, buffer_slice(&last->name), last->version, &old,
-	                                          &personal.is_confined);
+	                                          &personal.is_confined, &personal.by_writer);
 	buffer_append_string(&old, "\n}");
-	if (code == 0 && job_settings_change(buffer_slice(&old), to_slice(control->text), &new, refusal) == 0) {
+	if (code == 0 && personal.by_writer && control->task != 0) {
+		error_set(refusal, ERR_DENIED,
+		          "permission denied: a `write` token has submitted this job, so a personal token cannot retry "
+		          "it");
+	} else if (code == 0 && job_settings_change(buffer_slice(&old), to_slice(control->text), &new, refusal) == 0) {
 		personal.settings = slice_of(buffer_string(&new));
 		personal.is_confined |= control->task != 0;
 		code = personal_job_create(machine, &personal, ret_job, refusal);

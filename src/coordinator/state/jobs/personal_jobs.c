@@ -80,7 +80,8 @@ int personal_definition_load(struct machine *machine, struct slice owner, struct
 	struct buffer settings = BUFFER_EMPTY;
 	struct personal_job personal = {.owner = owner};
 	struct error refusal;
-	int code = catalog_personal_settings_read(machine->catalog, name, version, &settings, &personal.is_confined);
+	int code = catalog_personal_settings_read(machine->catalog, name, version, &settings, &personal.is_confined,
+	                                          &personal.by_writer);
 	personal.settings = slice_of(buffer_string(&settings));
 	*ret_definition = code == 0 ? hold(machine, &personal, version, &refusal) : NULL;
 	buffer_finish(&settings);
@@ -91,8 +92,10 @@ int personal_job_create(struct machine *machine, const struct personal_job *pers
                         struct error *refusal)
 {
 	char *name = mem_format(PERSONAL_NAME_PREFIX "%.*s", SLICE_ARGS(personal->owner));
-	struct catalog_personal_settings row = {
-		.name = slice_of(name), .settings = personal->settings, .confined = personal->is_confined, .jobs = 1};
+	struct catalog_personal_settings row = {.name = slice_of(name),
+	                                        .settings = personal->settings,
+	                                        .confined = personal->by_writer ? 2 : personal->is_confined,
+	                                        .jobs = 1};
 	int code = catalog_personal_version(machine->catalog, &row, &row.version);
 	const struct definition *definition = code == 0 ? hold(machine, personal, row.version, refusal) : NULL;
 	*ret_job = NULL;
@@ -116,7 +119,8 @@ int apply_personal_job(struct machine *machine, const Log__Entry *command, struc
 	struct job *job;
 	const Log__PersonalJob *given = command->dispatch_job->personal;
 	struct personal_job personal = {to_slice(given->owner), to_slice(given->label),      to_slice(given->settings),
-	                                given->confined,        to_slice(given->input_name), to_slice(given->envelope)};
+	                                given->confined,        to_slice(given->input_name), to_slice(given->envelope),
+	                                given->by_writer};
 	int code = personal_job_create(machine, &personal, &job, &refusal);
 	if (job != NULL)
 		ret_answer->number = job->id;

@@ -314,7 +314,8 @@ static int save_revision(struct plan *plan)
 	bool has_notes = machine->version >= FEATURE_APPLY_SKIPS;
 	const struct project_source source = {buffer_slice(&files), buffer_slice(&attachments),
 	                                      buffer_slice(&plan->summary),
-	                                      has_notes ? to_slice(plan->command->register_->commit) : SLICE("")};
+	                                      has_notes ? to_slice(plan->command->register_->commit) : SLICE(""),
+	                                      (enum registrar)plan->command->register_->registrar};
 	int code = has_notes ? catalog_project_keep_outcome(machine->catalog, plan->project) : 0;
 	plan->project->revision++;
 	if (code == 0)

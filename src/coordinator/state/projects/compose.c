@@ -7,6 +7,7 @@
 #include "coordinator/state/jobs/job_verdicts.h"
 #include "coordinator/state/jobs/task_ends.h"
 #include "coordinator/state/owners.h"
+#include "workflow/registry/trust.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -362,7 +363,7 @@ static int prefer_target(const struct plan *plan, struct registered *entry)
 		return 0;
 	const struct definition *target = registry_find(plan->machine->registry, service->job_name, service->target);
 	struct error refusal = {0};
-	if (target == entry->definition || target->fingerprint != entry->definition->fingerprint)
+	if (target == entry->definition || !trust_repeats(target, entry->definition))
 		return 0;
 	int code = project_check_version(plan->machine, target, &refusal);
 	entry->definition = refusal.code == 0 ? target : entry->definition;

@@ -155,8 +155,9 @@ static bool check_registration(const struct request *request, const Log__Entry *
 		                                     to_slice(command->register_->attachments[i]->hash),
 		                                     to_slice(command->register_->attachments[i]->content)};
 	int code = registry_register_as(machine_registry(node->machine), versions_current(node),
-	                                command_is_apply(command), files, file_count, attachments, attachment_count,
-	                                true, &registration, &diagnostics, &error);
+	                                command_is_apply(command), (enum registrar)command->register_->registrar, files,
+	                                file_count, attachments, attachment_count, true, &registration, &diagnostics,
+	                                &error);
 	/* Apply refuses this too, but the checks below compare each service with all others. */
 	if (code == 0 && command->register_->project != NULL &&
 	    (code = project_check_size(command, &registration, &error)) != 0) {
@@ -258,7 +259,7 @@ static bool check_commit(const struct request *request)
 void request_register(const struct request *request)
 {
 	const Clusterd__Wire__Register *body = request->message->register_;
-	if (request->message->caller != NULL && request->message->caller->kind == CREDENTIAL_TASK)
+	if (request_is_scoped(request) && request->message->caller->kind == CREDENTIAL_TASK)
 		request_declare_build(request);
 	else
 		request_register_as(request, ENTRY_REGISTER(.run_jobs = body->run_jobs));
@@ -285,6 +286,9 @@ void request_register_as(const struct request *request, Log__Entry command)
 	if (command_is_apply(&command) || body->run_jobs)
 		command.register_->commit = bytes_of(body->commit);
 	command.register_->private_files = body->private_files;
+	command.register_->registrar = request_registrar(request);
+	if (command_is_apply(&command))
+		project_keep_registrar(request->node, &command);
 	struct buffer names = BUFFER_EMPTY;
 	struct buffer warnings = BUFFER_EMPTY;
 	if ((command_is_apply(&command) || check_commit(request)) && check_contents(request) &&

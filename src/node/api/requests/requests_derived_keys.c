@@ -92,7 +92,9 @@ static void get_ticket(const struct request *request, const Clusterd__Wire__GetT
 		request_refuse(request, ERR_DENIED, "authentication failed: the token has been revoked or has expired");
 		return;
 	}
-	uint64_t holder = credential != NULL ? ticket_holder(&credential->key) : TICKET_HOLDER_LOCAL;
+	/* Only its own node knows the token of a task, so a publisher could not find it among the holders. */
+	bool is_local = credential == NULL || credential->kind == CREDENTIAL_TASK;
+	uint64_t holder = is_local ? TICKET_HOLDER_LOCAL : ticket_holder(&credential->key);
 	ticket_issue(node->secret, &target, holder, (struct slice){(const char *)asked->seed.data, asked->seed.len},
 	             node_wall(node), &ticket);
 	body.require_tls = true; /* The library of release 0.10 then insists on a ticket, too. */

@@ -10,6 +10,7 @@
 #include "node/jobs/jobs.h"
 #include "wire/actions.h"
 #include "workflow/registry/owners.h"
+#include "workflow/registry/trust.h"
 
 #include <inttypes.h>
 
@@ -148,7 +149,18 @@ static void correct_build(const struct request *request, enum job_action action)
 	const Clusterd__Wire__RolloutJob *body = request->message->rollout_job;
 	Log__Entry command = ENTRY_JOB_CONTROL(.action = action, .job = body->job, .build = body->version,
 	                                       .text = bytes_of(body->env));
-	if (command.job_control->text.len > BUILD_ENV_MAX)
+	const struct job *job = machine_job(request->node->machine, body->job);
+	const struct definition *build = job != NULL ? registry_find(machine_registry(request->node->machine),
+	                                                             job->definition->name, body->version)
+	                                             : NULL;
+	/* Variables decide which code runs, and any node may give the work of `admin` more rights than that of a writer. */
+	if (request_registrar(request) == REGISTRAR_WRITER && build != NULL && trust_settings(build) != NULL &&
+	    trust_settings(build)->registrar != REGISTRAR_WRITER)
+		request_refuse(request, ERR_DENIED,
+		               "permission denied: build %u runs with the rights of a definition by `admin`, so only "
+		               "`admin` can correct its environment; deploy a new build instead",
+		               build->version);
+	else if (command.job_control->text.len > BUILD_ENV_MAX)
 		request_refuse(request, ERR_LIMIT, "the corrections of a build can have at most %d bytes", BUILD_ENV_MAX);
 	else
 		request_propose(request, &command);
@@ -230,6 +242,7 @@ void request_start_job(const struct request *request)
 	                                       .text = bytes_of(body->settings));
 	bool is_retry = command.job_control->action == JOB_ACTION_RETRY;
 	command.job_control->task = is_retry && request_person(request) != NULL;
+	command.job_control->registrar = body->settings[0] != '\0' ? request_registrar(request) : 0;
 	if (body->settings[0] != '\0' && (!is_retry || strlen(body->settings) > PERSONAL_SETTINGS_MAX))
 		request_refuse(request, ERR_INVALID, "only a retry of the same version takes new settings, of at most %u bytes",
 		               PERSONAL_SETTINGS_MAX);

@@ -80,11 +80,13 @@ void request_submit_job(const struct request *request)
 	struct error error;
 	char input_name[64];
 	const char *person = request_person(request);
+	bool by_writer = person == NULL && request_registrar(request) == REGISTRAR_WRITER;
 	/* A leader makes each name once, and no two leaders share a term. */
 	snprintf(input_name, sizeof input_name, "%" PRIx64 "-%" PRIx64 "-%" PRIx64, raft_term(request->node->raft),
 	         (uint64_t)request->node->host->clock.wall(request->node->context), ++request->node->api->submissions);
 	struct personal_job job = {.owner = slice_of(person != NULL ? person : body->owner),
-	                           .is_confined = person != NULL,
+	                           .is_confined = person != NULL || by_writer,
+	                           .by_writer = by_writer,
 	                           .label = slice_of(body->label),
 	                           .settings = slice_of(body->settings),
 	                           .input_name = slice_of(input_name)};
@@ -96,7 +98,7 @@ void request_submit_job(const struct request *request)
 				.personal = &LOG_PERSONAL_JOB(.owner = to_bytes(job.owner),
 		                                              .label = to_bytes(job.label),
 		                                              .settings = to_bytes(job.settings),
-		                                              .confined = job.is_confined,
+		                                              .confined = job.is_confined, .by_writer = job.by_writer,
 		                                              .input_name = to_bytes(job.input_name),
 		                                              .envelope = to_bytes(buffer_slice(&envelope))));
 		request_propose_warning(request, &command, buffer_slice(&warnings));

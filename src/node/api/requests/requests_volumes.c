@@ -109,7 +109,7 @@ void request_prepare_volume(const struct request *request)
 	struct slice lacks[ISOLATION_TAGS_MAX];
 	const Clusterd__Wire__VolumeFiles *body = request->message->prepare_volume;
 	if (body->action == CLUSTERD__WIRE__VOLUME_ACTION__VOLUME_FIND_PATH && body->host_path[0] == '\0' &&
-	    isolation_level_tags(request->node, request->node->id, lacks) > 0)
+	    isolation_level_tags(request->node, request->node->id, lacks) > 0 && slice_is(lacks[0], TAG_NO_IMAGES))
 		request_refuse(request, ERR_UNSUPPORTED, "it cannot run images");
 	else
 		request_local(request);
