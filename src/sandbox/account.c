@@ -2,6 +2,7 @@
 #include "sandbox/internal.h"
 
 #include "net/self_contained.h"
+#include "os/clock.h"
 #include "process/terminal.h"
 #include "records/capabilities.h"
 #include "records/root_daemon.h"
@@ -14,9 +15,52 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#define KNOWN_MS 1000
+#define KNOWN_GROUPS_MAX 64
+
+/* Each new process would load the modules of the user database again, which costs more than all namespaces together. So
+ * the processes that one shim starts share their last result for a moment. */
+static struct known_account {
+	msec until; /* This is 0 while the rest is being written. */
+	char name[64];
+	struct account account;
+	gid_t groups[KNOWN_GROUPS_MAX];
+} * known;
+
+void account_share_lookups(void)
+{
+	void *page = known != NULL
+	                     ? known
+	                     : mmap(NULL, sizeof *known, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	known = page != MAP_FAILED ? page : NULL;
+}
+
+static bool recall(struct isolated *isolated)
+{
+	if (known == NULL || monotonic_ms() >= known->until || !slice_is(isolated->request.user, known->name))
+		return false;
+	isolated->account = known->account;
+	isolated->account.name = isolated->request.user.data;
+	isolated->account.groups = memcpy(arena_alloc(&isolated->arena, sizeof known->groups), known->groups,
+	                                  sizeof known->groups);
+	return true;
+}
+
+static void remember(const struct account *account)
+{
+	if (known == NULL || strlen(account->name) >= sizeof known->name || account->group_count > KNOWN_GROUPS_MAX)
+		return;
+	known->until = 0;
+	snprintf(known->name, sizeof known->name, "%s", account->name);
+	known->account = *account;
+	memcpy(known->groups, account->groups, account->group_count * sizeof *known->groups);
+	known->until = monotonic_ms() + KNOWN_MS;
+}
 
 static void find_groups(struct isolated *isolated)
 {
@@ -54,11 +98,15 @@ void account_choose(const struct isolation_request *request, struct account *acc
 void account_find(struct isolated *isolated)
 {
 	struct plan_failure failure = {0};
+	if (recall(isolated))
+		return;
 	account_choose(&isolated->request, &isolated->account, &failure);
 	if (failure.text[0] != '\0')
 		isolated_fail(isolated, 0, "%s", failure.text);
 	if (isolated->account.switches)
 		find_groups(isolated);
+	if (isolated->account.switches && isolated->account.uid != 0)
+		remember(&isolated->account);
 }
 
 void account_give_directory(const struct isolated *isolated)

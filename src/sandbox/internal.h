@@ -52,6 +52,8 @@ bool isolated_await_ids(const struct isolated *isolated);
 void account_choose(const struct isolation_request *request, struct account *account, struct plan_failure *failure);
 /* The same with its groups; a failure ends the process. */
 void account_find(struct isolated *isolated);
+/* The parent calls this before it forks, so that its children need not all look up the same user. */
+void account_share_lookups(void);
 /* Makes the account the owner of the working directory, which nothing may have run in yet. */
 void account_give_directory(const struct isolated *isolated);
 /* Makes it the owner of the standard pipes, so that it can open /dev/stdout. */

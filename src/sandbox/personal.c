@@ -44,7 +44,7 @@ static void find_owner(struct isolated *isolated)
 	if (!unix_user_find(name, &isolated->arena, &user))
 		fail(isolated, 0, "there is no user \"%s\" on that node", name);
 	if (isolated->request.person.is_confined && (user.uid == 0 || user.uid == geteuid()))
-		fail(isolated, 0, "only `admin` can act as \"%s\", who is %s", name,
+		fail(isolated, 0, "a personal token cannot act as \"%s\", who is %s", name,
 		     user.uid == 0 ? "root there" : "the user of that node");
 	if (user.uid != geteuid() && geteuid() != 0)
 		fail(isolated, 0, "that node cannot switch to user \"%s\", because it does not run as root", name);

@@ -141,6 +141,8 @@ pid_t isolation_start(const struct launch *launch, int *ret_failure)
 		*ret_failure = errno;
 		return -1;
 	}
+	if (launch->isolation->hiding == HIDING_ALL && launch->isolation->user.size != 0)
+		account_share_lookups();
 	pid_t pid = fork();
 	if (pid == 0)
 		isolate(launch, parent, report[1]);

@@ -12,7 +12,7 @@ patience=90
 offer=(--offer-cpus 2 --offer-memory 2G)
 three_nodes "${offer[@]}"
 until_true "all nodes vote" voters_are 3 a
-token=$(of a token create snakemake --role write 2>/dev/null)
+token=$(of a token create snakemake --role admin 2>/dev/null)
 for place in local shared; do
 	mkdir "$work/$place"
 	cp "$project/tests/servers/snakemake_profile.smk" "$work/$place/Snakefile"

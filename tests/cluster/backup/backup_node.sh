@@ -24,7 +24,7 @@ options=(--repository "$work/repository" --password-secret pw --no-prune)
 # --- A strict node
 of a token create writer --role write >writer.token
 as_writer() { "$CLUSTERCTL" --address "$(address_of a)" --token-file writer.token "$@"; }
-fails "it refuses a configuration of write" "that \`admin\` has stored" as_writer backup configure --later "${options[@]}"
+fails "it refuses a configuration of write" "only \`admin\` can register" as_writer backup configure --later "${options[@]}"
 [ ! -e repository ] || fail "restic has run nevertheless"
 succeeds "and takes one of admin" "created" backup configure --later "${options[@]}"
 job_file db 'job db { type = service volumes = {data: "data"} backoff = 100ms update = {min_healthy: 0s}
@@ -49,8 +49,10 @@ fails "a dispatch cannot pass options to restic" 'no action "take"' \
 	as_writer job dispatch cluster_backup_tool '["take", "--keep-last=1"]' --wait
 of a sql -o json "SELECT source FROM process WHERE name = 'cluster_backup'" |
 	python3 -c 'import json, sys; print(json.load(sys.stdin)[0]["source"].replace("12h", "11h"))' >changed.flow
+fails "write cannot change the job" "only \`admin\` can register" as_writer job run changed.flow
+sed -i '/trusted/d' changed.flow
 as_writer job run changed.flow >/dev/null || fail "cannot change the job"
-fails "a job that write has changed does not run" "that \`admin\` has stored" backup run
+fails "and without trust it does not run" "sandbox-strict" backup run
 
 # --- A node with little room. The other one has the repository's directory as well.
 mkdir b

@@ -179,6 +179,8 @@ down
 of a volume delete all-jobs "$(value_of a "SELECT name FROM volume WHERE name GLOB 'mixed_*'")"
 has "revert refuses a deleted volume" "$("$CLUSTERCTL" --timeout $((60 * slowness))s compose -p mixed revert 2>&1)" "has been deleted"
 
+# Paths of the host need admin.
+compose() { "$CLUSTERCTL" --timeout $((60 * slowness))s compose --json "$work/project.json" "$@" </dev/null 2>&1; }
 name=apart
 mkdir "$srv/lib" && echo 1 >"$srv/lib/f" && ln -s "$srv/lib" lib
 define "$(service migrate "$(bind lib /lib1)" '"command": ["grep", "1", "/lib1/f"]')" "$(service web "$(bind lib /lib1), $(bind "$srv/lib" /lib2)" \
@@ -192,7 +194,6 @@ down
 
 # --- Absolute paths.
 name=paths
-compose() { "$CLUSTERCTL" --timeout $((60 * slowness))s compose --json "$work/project.json" "$@" </dev/null 2>&1; }
 mkdir -p "$work/srv-b"/{photos,both} "$srv"/{music,both}
 echo photo >"$work/srv-b/photos/one"
 top='"volumes": {"index": {"name": "index"}},'

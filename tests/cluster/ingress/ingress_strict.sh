@@ -13,7 +13,6 @@ job_file shop 'job shop { type = service  ports = ["http"]  route = {host: "shop
 of a job run shop.flow >/dev/null || fail "the job is refused"
 enable() { timeout=$((2 * slowness))m of a ingress enable --local "$@" >said 2>&1 || fail "the ingress does not start: $(<said)"; }
 unnamed() { curl -sk --max-time $((30 * slowness)) -H 'Host: shop.example.com' "https://127.0.0.1$1"; }
-approvals() { of a sql "SELECT substr(name, 18) FROM secret WHERE name GLOB 'ingress:approved:*' ORDER BY 1" | sed 1d | xargs; }
 
 enable
 until_true "a request without a server name is routed by its host" eval '[ "$(unnamed /)" = hello ]'
@@ -26,12 +25,13 @@ python3 -c 'import sqlite3, sys
 [[source]] = sqlite3.connect(f"file:{sys.argv[1]}?mode=ro", uri=True).execute("SELECT source FROM process WHERE name = ?", ["clusterd_ingress"])
 print(source)' "$work/a/catalog.db" >forged.flow
 echo '{}' >"$(sed -n 's/.*templates.*: "\(.*\)"}.*/\1/p' forged.flow)"
-has "a version that write has stored is refused" "$(as_writer job run forged.flow && as_writer job rollout clusterd_ingress --wait)" "sandbox-strict"
-has "and write cannot approve one" "$(as_writer ingress enable --local)" "admin"
-until_true "the approved version comes back" eval '[ "$(unnamed /)" = hello ]'
+has "write cannot store a trusted version" "$(as_writer job run forged.flow)" 'only `admin` can register'
+sed -i '/trusted = /d' forged.flow
+has "and another one is refused" "$(as_writer job run forged.flow && as_writer job rollout clusterd_ingress --wait)" "sandbox-strict"
+has "and write cannot enable it" "$(as_writer ingress enable --local)" "admin"
+until_true "the trusted version comes back" eval '[ "$(unnamed /)" = hello ]'
 
 enable --response-timeout 1m
-same "only the versions of admin are approved" "$(approvals)" "clusterd_certificates@1 clusterd_ingress@1 clusterd_ingress@3"
 timeout=$((2 * slowness))m of a job revert clusterd_ingress 1 --wait >said 2>&1 || fail "an earlier one is refused: $(<said)"
 of a ingress disable || fail "the ingress does not stop"
 finish

@@ -34,7 +34,7 @@ is() { [ "$(value "$1")" = "$2" ]; }
 ended() { until_true "job $1 ends" is "SELECT count(finished_ms) AS n FROM job WHERE id = $1" 1; }
 error_of() { value "SELECT error FROM allocation WHERE job = $1"; }
 until_true "the node has its resources" is "SELECT count(*) AS n FROM node WHERE cpu > 0" 1
-token=$(of a token create team --role write)
+token=$(of a token create team --role admin) # It acts as any user.
 as() { # USER COMMAND…
 	setpriv --reuid "$1" --regid "$(id -g "$1")" --clear-groups env -i PATH="$work:/usr/bin:/bin" HOME="$work/$1" \
 		CLUSTERD_ADDRESS="$(address_of a)" CLUSTERD_TOKEN="$token" "${@:2}"

@@ -81,13 +81,13 @@ until_true "a task without a sandbox runs" test -s "$data/allocations/$neighbor/
 # --- What a sandbox hides. It declares the directory that contains all of it.
 probe="for f in data/token data/catalog.db conf/secret keys/secret keys/secret.old public/to-data/token \
 data/allocations/$neighbor/work/file tls/key keys/readme; do
-	head -c 1 $work/\$f >/dev/null 2>&1 && printf '%s ' \${f##*/}; done
+	test -n \"\$(head -c 1 $work/\$f 2>/dev/null)\" && printf '%s ' \${f##*/}; done
 test ! -e $work/keys/secret -a ! -e $data/token -a ! -e $data/clusterd.sock || printf 'names '
 ! grep -qsa '^sleep.177.$$' /proc/[0-9]*/cmdline || printf 'processes '; printf end"
 everything="token catalog.db secret secret secret.old token file key readme names processes end"
 wide="sandbox = true read_only = \"$work/\""
-same "without a sandbox, a step reads everything" "$(step '' "$probe")" "$everything"
-same "and so does a task" "$(task '' "$probe")" "$everything"
+same "a trusted step reads everything" "$(step 'trusted = true' "$probe")" "$everything"
+same "and so does a task" "$(task 'trusted = true' "$probe")" "$everything"
 same "a sandboxed step reads only the public file" "$(step "$wide" "$probe")" "readme end"
 same "and so does a sandboxed task" "$(task "$wide" "$probe")" "readme end"
 same "without declared paths it reads nothing" "$(step 'sandbox = true' "$probe")" end
@@ -190,7 +190,8 @@ wait $!
 stop_node
 start_node --sandbox
 same "--sandbox is the default for steps" "$(step '' "$probe")" end
-same "which may opt out" "$(step 'sandbox = false' "$probe")" "$everything"
+has "which may opt out" "$(step 'sandbox = false' "$probe")" "readme names processes end"
+same "and not for trusted ones" "$(step 'trusted = true' "$probe")" "$everything"
 job=$(ctl submit ./program | awk '{ print $1 }')
 ctl job wait "$job" >/dev/null
 has "a submitted program, which tasks share, cannot be changed" "$(ctl job logs "$job" 2>&1)" intact
@@ -246,7 +247,7 @@ if [ "$mode" = root ]; then
 	same "a step runs as its user" "$(step 'user = "daemon"' "$identity")" "$expected"
 	same "so does a task" "$(task 'user = "daemon"' "$identity")" "$expected"
 	same "also in a sandbox" "$(task 'user = "daemon" sandbox = true' "$identity")" "$expected"
-	same "the user cannot read the node's files" "$(step 'user = "daemon"' "$probe")" "key readme names processes end"
+	same "the user cannot read the node's files" "$(step 'user = "daemon"' "$probe")" "readme names processes end"
 	has "a sandbox is never root's" "$(step 'user = "root" sandbox = true' :)" "a sandbox cannot run as root"
 	mkdir -p closed/open && chmod 700 closed
 	has "a declared path gives no new permission" "$(step "read_only = \"$work/closed/open\"" :)" "Permission denied"
@@ -267,6 +268,7 @@ stop_node
 start_node --sandbox-strict --sandbox-read-only "$work/public" --sandbox-writable "$work/out"
 same "it sandboxes everything" "$(task '' "$probe")" end
 has "a step cannot opt out" "$(step 'sandbox = false' :)" "is not allowed on this node"
+has "or be trusted" "$(task 'trusted = true' :)" '`trusted = true` is not allowed on this node'
 has "or choose a user" "$(task 'user = "root"' :)" "does not allow the user"
 same "allowed paths work" "$(step "read_only = \"$work/public/file\" writable = \"$work/out\"" "cat $work/public/file")" shared
 has "others do not" "$(step "read_only = \"$work/keys\"" :)" "does not allow the read_only path"

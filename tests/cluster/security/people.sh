@@ -83,6 +83,10 @@ same "also in a home that root cannot enter" "$(xargs <home/carol/probe)" "carol
 id=$(run bob as_person submit alice "")
 as bob job wait "$id" || fail "the job fails: $id"
 same "the token decides the owner" "$(cat "home/bob/id.$id")" bob
+written=$(with=first run bob as_person submit bob "")
+as bob job wait "$written" >/dev/null
+has "a write token cannot act as a person" "$(value "SELECT error FROM allocation WHERE job = $written")" "option sandbox-user"
+has "or as root" "$(of a job wait "$(with=first run bob as_person submit root "")" 2>&1)" "option sandbox-user"
 has "a user with uid 0 is refused" "$(with=toor as bob job wait "$(with=toor run bob as_person submit toor "")")" "has failed"
 same "and nothing runs as root" "$(find home -user root -type f ! -name notes -newer home/bob/notes)" ""
 mine=$(run alice as_person submit alice "" once)
@@ -102,7 +106,7 @@ refused=(type parameters exec command files program env secrets disk user sandbo
 	aliases outbound route metrics retries_within health serves group register_timeout schedule timezone overlap catch_up workflow
 	args update fence needs volumes templates on_change prepare move idle workflows init stop_children root_disk read_only_root
 	directory host_name hosts project end_alone restart_on_success file_modes mounts backup capabilities allow_calls
-	ulimits sysctls keys)
+	ulimits sysctls keys trusted access)
 same "every job setting has a decision" "$(bin/as_person settings | sort)" "$(printf '%s\n' "${!allowed[@]}" "${refused[@]}" | sort)"
 for setting in "${refused[@]}"; do
 	said=$(run bob as_person submit bob "$setting = \"alice\"")
