@@ -55,6 +55,7 @@ static int open_executor(struct host *host, struct error *error)
 	char *logs = mem_format("%s/step-logs", host->config->data_dir);
 	char *volumes = volume_directory_of(host->config);
 	host->isolation = node_isolation_policy(host->config, &host->isolation_arena);
+	isolation_look_up_owner(&host->isolation);
 	node_isolation_create_hidden(host->config);
 	host_open_images(host);
 	struct executor_options options = {

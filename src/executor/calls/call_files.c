@@ -56,8 +56,10 @@ bool call_place_files(struct call *call, const struct process_file *attachments,
 	                                                         &arena, &input_count);
 	if (input_count > 2)
 		warn_of_unpaired_inputs(call);
-	/* The child of an isolated pool may be another user, who does not own the files of its calls. */
-	for (uint32_t i = 0; i < input_count && call->isolated && call->kind != CALL_EXEC; i++)
+	/* The child of a pool may be a user whom the daemon does not know, and so cannot give the files of its calls. */
+	bool has_owner = isolation_find_owner(&call->executor->options.isolation, &call->process->settings.isolation,
+	                                      &(struct isolation_owner){0});
+	for (uint32_t i = 0; i < input_count && !has_owner && call->kind != CALL_EXEC; i++)
 		inputs[i].mode |= (inputs[i].mode & 0500) >> 3 | (inputs[i].mode & 0500) >> 6;
 	transfer->isolated = call->isolated;
 	transfer->instance = call->key.instance;

@@ -1,6 +1,8 @@
 /* See isolation_policy.h. */
 #include "executor/calls/isolation_policy.h"
 
+#include "process/unix_user.h"
+
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -51,6 +53,23 @@ static bool allows_user(const struct isolation_policy *policy, struct slice user
 			return true;
 	}
 	return slice_equal(default_user(policy), user);
+}
+
+void isolation_look_up_owner(struct isolation_policy *policy)
+{
+	struct arena arena = {0};
+	struct unix_user user;
+	if (geteuid() == 0 && unix_user_find(arena_string(&arena, default_user(policy)), &arena, &user))
+		policy->work_owner = (struct isolation_owner){user.uid, user.gid};
+	arena_finish(&arena);
+}
+
+bool isolation_find_owner(const struct isolation_policy *policy, const struct isolation_settings *settings,
+                          struct isolation_owner *ret_owner)
+{
+	bool switches = geteuid() == 0 && hiding_of(policy, settings) == HIDING_ALL;
+	*ret_owner = switches ? policy->work_owner : (struct isolation_owner){(uid_t)-1, (gid_t)-1};
+	return !isolation_is_requested(policy, settings) && ret_owner->uid != 0;
 }
 
 bool isolation_allows_writer(const struct isolation_policy *policy, struct slice user)

@@ -7,6 +7,11 @@
 #include "sandbox/isolation.h"
 #include "workflow/steps/isolation.h"
 
+struct isolation_owner {
+	uid_t uid;
+	gid_t gid;
+};
+
 /* Zeroed, it isolates only the work that asks for it. The lists are borrowed. */
 struct isolation_policy {
 	bool distrusts;            /* Work with a recorded registrar is isolated unless it is trusted. */
@@ -15,6 +20,8 @@ struct isolation_policy {
 	bool strict;               /* all work is sandboxed, and may only use the users and paths below */
 	const struct slice *users; /* under a root daemon, the first one is the work user */
 	size_t user_count;
+	struct isolation_owner
+		work_owner; /* These are the ids of the work user, or 0 before isolation_look_up_owner. */
 	struct isolation_paths read_only;
 	struct isolation_paths writable;
 	struct isolation_paths hidden;
@@ -27,6 +34,12 @@ struct isolation_policy {
 	uint16_t port_high;
 };
 
+/* Looks up the work user, which may block. */
+void isolation_look_up_owner(struct isolation_policy *policy);
+/* Finds the ids that the files of the work need, which are -1 if it has the daemon's. Returns false if only the process that
+ * starts the work can tell. */
+bool isolation_find_owner(const struct isolation_policy *policy, const struct isolation_settings *settings,
+                          struct isolation_owner *ret_owner);
 /* Whether a writer's work may run as this user. */
 bool isolation_allows_writer(const struct isolation_policy *policy, struct slice user);
 /* Whether the work has a user or a sandbox, because it or the node asks for one. */

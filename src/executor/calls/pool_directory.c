@@ -13,8 +13,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
-/* The child may run as a user that only it has looked up. The directory above keeps other users out. */
+/* If the child runs as a user that only it has looked up, everybody gets access. The directory above keeps other users out. */
 void pool_directory_share(const struct call *call)
 {
 	char *const paths[] = {call->directory, NULL};
@@ -23,8 +24,14 @@ void pool_directory_share(const struct call *call)
 	                                                      : NULL;
 	if (walk == NULL)
 		return;
+	struct isolation_owner owner;
+	bool has_owner = isolation_find_owner(&call->executor->options.isolation, &call->process->settings.isolation,
+	                                      &owner);
 	while ((entry = fts_read(walk)) != NULL) {
-		if (entry->fts_info == FTS_D)
+		if (has_owner && entry->fts_info != FTS_DP && lchown(entry->fts_accpath, owner.uid, owner.gid) != 0)
+			log_write(LOG_WARNING, "executor", "cannot change the owner of %s: %s", entry->fts_path,
+			          strerror(errno));
+		else if (!has_owner && entry->fts_info == FTS_D)
 			chmod(entry->fts_accpath, 0777);
 	}
 	fts_close(walk);

@@ -137,6 +137,17 @@ if can_sandbox "${as_daemon[@]}"; then
 fi
 has "a write to a hidden directory is not lost silently" "$(step ci '' "echo >$data/new")" "Read-only file system"
 
+cat >modes.sh <<'END'
+while read -r line; do
+	id=${line#*:} input=${line#*\"f\":\"}
+	printf '{"call":%s,"output":"%s"}\n' "${id%%,*}" "$(stat -c '%a %U' "${input%%\"*}")"
+done
+END
+echo 'import File process Mode(f: File) -> Text { files = ["modes.sh"] pool = ["sh", "modes.sh"] }
+	workflow Modes(f: File) -> Text { Mode(f) }' >modes.flow
+(umask 077 && echo text >key)
+has "a pool owns the files of its calls" "$(ci run modes.flow key)" " $work_user\""
+
 # ---- The token of a task ----
 same "a task can write by default" "$(task ci '' 'clusterctl kv put key text >/dev/null && clusterctl kv get key')" text
 has "also over HTTP" "$(task ci '' 'echo "$CLUSTERD_URL ${CLUSTERD_SOCKET:-no socket}"')" "http://127.0.0.1:"
