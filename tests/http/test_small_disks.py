@@ -26,8 +26,11 @@ process RunPool(script: Text) -> Text { pool = ["sh", "-c", "read l; fallocate -
 workflow InPlain(script: Text) -> Text { RunPlain(script) }
 workflow InSized(script: Text) -> Text { RunSized(script) }
 workflow InPool(script: Text) -> Text { RunPool(script) }
+# An isolated step cannot link a file into its directory, and its result needs room for a copy.
+process RunTrusted = RunPlain { trusted = true }
+workflow InTrusted(script: Text) -> Text { RunTrusted(script) }
 process Make(size: Text) -> File {
-    exec = ["sh", "-c", "fallocate -l $0 made && echo made", size]  stdout = text  on = ["maker=1"]
+    exec = ["sh", "-c", "fallocate -l $0 made && echo made", size]  stdout = text  on = ["maker=1"]  trusted = true
 }
 workflow Intermediate(size: Text) -> Text { Make(size).sha256 }
 """
@@ -116,7 +119,7 @@ class SmallDisks(FileTest):
         (disk / "cloned").write_bytes(bytes(90 << 20))
         (disk / "linked").write_bytes(bytes(90 << 20))
         began, go = self.root / "began", self.root / "go"
-        instance = self.begin_script("InPlain", f"""cp --reflink {disk}/cloned a; for n in 1 2 3 4 5 6 7 8 9; do
+        instance = self.begin_script("InTrusted", f"""cp --reflink {disk}/cloned a; for n in 1 2 3 4 5 6 7 8 9; do
             ln {disk}/linked $n; done; touch {began}; until [ -e {go} ]; do sleep 0.1; done; echo done""")
         until(began.exists)
         room = os.statvfs(disk)

@@ -38,7 +38,7 @@ check_sandboxes unprivileged clusterd
 
 install -Dm 644 /usr/share/clusterd/root.conf /etc/systemd/system/clusterd.service.d/root.conf
 restart
-check_sandboxes root nobody
+check_sandboxes root clusterd-work
 echo 'image_runtime = off' >>/etc/clusterd/clusterd.conf
 restart
 run switches 'image = "oci-archive:app.tar"' 'busybox chown 5 /bin'
