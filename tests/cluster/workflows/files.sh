@@ -38,7 +38,8 @@ process Upper(f: File) -> File { exec = ["sh", "-c", "tr a-z A-Z <\"$0\" >out.tx
 process Echo(b: Bundle) -> Bundle { exec = ["echo", b] }
 process Cat(b: Bundle) -> {b: Bundle} { exec = ["cat"] }
 process Spoil(f: File) -> Text { exec = ["sh", "-c", "stat -c %a \"$0\"; chmod u+w \"$0\"; echo x >>\"$0\"", f]  stdout = text }
-process Shell(code: Text) -> File { exec = ["sh", "-c", code]  stdout = text  retries = 0 }
+# It is trusted, so that it can put files outside its directory and link them.
+process Shell(code: Text) -> File { exec = ["sh", "-c", code]  stdout = text  retries = 0  trusted = true }
 process Assets() -> [Text] {
   exec = ["sh", "-c", "cat assets/deep/* | wc -l; sha256sum <model"]  files = ["assets/", "model"]  stdout = lines
 }
