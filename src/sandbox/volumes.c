@@ -202,6 +202,14 @@ static void imitate_image(struct isolated *isolated, size_t index, int volume, b
 		isolated_fail(isolated, errno, "cannot fill the volume %s", path);
 }
 
+/* Root's new files would be closed to a later version that runs as `nobody` again. The group tells `prepare` so. */
+static void mark_use_by_root(const struct isolated *isolated, const char *path)
+{
+	struct stat status;
+	if (stat(path, &status) == 0 && status.st_uid == NOBODY_ID && chown(path, (uid_t)-1, 0) != 0)
+		isolated_fail(isolated, errno, "cannot change the group of %s", path);
+}
+
 static void prepare(struct isolated *isolated, size_t index)
 {
 	const struct isolation_request *request = &isolated->request;
@@ -210,6 +218,8 @@ static void prepare(struct isolated *isolated, size_t index)
 	bool shared = (request->shared_volumes >> index & 1) != 0;
 	struct stat status;
 	bool may_be_empty = ((request->new_volumes | request->copied_volumes) >> index & 1) != 0;
+	if (request->hiding == HIDING_PATHS)
+		mark_use_by_root(isolated, path);
 	if (!account->switches && (request->image.size == 0 || !may_be_empty))
 		return;
 	/* A task could hold a lock on the volume itself, but it cannot open the directory above. */
@@ -229,7 +239,8 @@ static void prepare(struct isolated *isolated, size_t index)
 		imitate_image(isolated, index, volume, is_new);
 	/* A task that runs as root may have given its files to another user on purpose. */
 	if (account->switches && account->uid != 0 && (!shared || is_new || is_given) && fstat(volume, &status) == 0 &&
-	    status.st_uid != account->uid)
+	    (status.st_uid != account->uid ||
+	     (request->hiding == HIDING_ALL && status.st_gid == 0 && account->gid != 0)))
 		volume_give(isolated, path);
 	close(volume);
 	if (lock >= 0)

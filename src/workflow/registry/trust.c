@@ -36,8 +36,8 @@ void trust_record(struct checker *checker, struct definition *definition)
 	job_avoid_nodes_before(&context, FEATURE_DEFAULT_ISOLATION);
 	if (isolation_is_required(isolation))
 		job_avoid_tag(&context, job, TAG_NO_ISOLATION);
-	if (!isolation_asks_for_sandbox(isolation)) /* The tasks of an unrecorded version must be replaced. */
-		job->task_hash ^= marks[REGISTRAR_ADMIN];
+	if (!isolation_asks_for_sandbox(isolation)) /* Another registrar may give its tasks another user. */
+		job->task_hash ^= marks[isolation->registrar];
 }
 
 bool trust_repeats(const struct definition *existing, const struct definition *given)

@@ -155,6 +155,7 @@ has "and can register, as a writer" \
 	"$(task ci '' 'echo "job x { trusted = true exec = [\"true\"] }" >x.flow; clusterctl job run x.flow')" 'only `admin`'
 has "access = read cannot write" "$(task ci 'access = read' 'clusterctl kv get key && clusterctl kv put key x')" "has the role read"
 has "access = view reads no key" "$(task ci 'access = view' 'clusterctl kv get key')" "has the role view"
+has "and is not told that there are no volumes" "$(task ci 'access = view' 'clusterctl volume list')" "has the role view"
 has "access = work reads no key" "$(task ci 'access = work' 'clusterctl kv get key')" "has the role work"
 has "access = none has no URL" "$(task ci 'access = none' 'echo ${CLUSTERD_URL:-no URL} >&2; clusterctl kv get key')" "permission denied"
 has "there is no access = admin" "$(task ci 'access = admin' true)" "none, view, read, work or write"
@@ -199,6 +200,19 @@ if [ "$mode" = root ]; then
 		has "a writer cannot be $user" "$(step ci "user = \"$user\" env = {A: \"1\"}" true)" "see its option sandbox-user"
 	done
 	same "admin can name any user" "$(step ctl 'user = "daemon"' 'id -un')" daemon
+fi
+if [ "$mode" = root ]; then
+	cat >turns.flow <<'END'
+job turns {
+  type = service  volumes = {d: "d"}  stop_grace = 0s  update = {min_healthy: 0s}
+  exec = ["sh", "-ec", "touch d/$(id -un); for file in d/*; do id -un >>$file; done; echo $(cat d/nobody); exec sleep 600"]
+}
+END
+	ci job run turns.flow >/dev/null && until_true "a writer's service runs" logs_have turns '^nobody$'
+	ctl job run turns.flow >/dev/null && until_true "admin's version of it replaces the task" logs_have turns '^nobody root$'
+	sed -i 's/sleep 600/sleep 601/' turns.flow
+	ci job run turns.flow >/dev/null
+	until_true "the writer's next version can write the files that root has made" logs_have turns '^nobody root nobody$'
 fi
 shared='mounts = {"/common": {volume: "common", shared: true}}'
 if [ "$mode" = root ] && can_sandbox; then

@@ -577,7 +577,9 @@ static int add_all_directories(struct context *context, struct listing *listing,
 	int code = ask_json(context, SQL(LIVE_NODES), &nodes);
 	JSON_EACH (node, nodes) {
 		uint64_t id = (uint64_t)cell_number(node, 0);
-		ask_directories(context, id, job, &list);
+		/* A node that does not answer is left out, but a role that cannot see volumes is told so. */
+		if (ask_directories(context, id, job, &list) == ERR_DENIED)
+			return report(context);
 		JSON_EACH (entry, list)
 			add_listed(listing, entry, cell_text(context, node, 1), id)->copy = volume_copy_parse(entry);
 	}

@@ -66,7 +66,9 @@ static void print_definition(struct arena *arena, struct slice item)
 	JSON_EACH (name, json_get(item, "uses_changed"))
 		printf("    it uses another version of %s\n", json_keep(arena, name));
 	if (json_is(json_get(item, "diff"), "") && files == 0 && json_count(json_get(item, "uses_changed")) == 0)
-		puts("    its text is the same; a type that it uses has changed, or another version came between");
+		puts("    its text is the same; a type that it uses has changed, another version came between, or it "
+		     "gets "
+		     "other rights");
 }
 
 static void print_job(struct arena *arena, struct slice item)
