@@ -61,6 +61,7 @@ static int receive_catalog(struct backup *backup, struct clusterd_client *client
 static int download_catalog(struct backup *backup, const char *servers, struct backup_stream *stream)
 {
 	struct clusterd_client_options options = CLUSTERD_CLIENT_OPTIONS;
+	options.namespace_name = "";
 	struct clusterd_client *client;
 	struct clusterd_error failure;
 	char token[TOKEN_SIZE_MAX] = "";

@@ -20,6 +20,7 @@
 static int connect_to_node(struct backup *backup)
 {
 	struct clusterd_client_options options = CLUSTERD_CLIENT_OPTIONS;
+	options.namespace_name = "";
 	struct clusterd_error failure;
 	options.addresses = backup->socket;
 	options.name = "backup";

@@ -3,6 +3,7 @@
  * too. */
 #include "catalog/public_views.h"
 
+#include "catalog/namespace_views.h"
 #include "catalog/statement.h"
 #include "catalog/table_list.h"
 
@@ -151,45 +152,93 @@ static bool lists(const struct public_table *table, const char *column, const ch
 	return is_listed;
 }
 
-/* The condition is part of the column, and no WHERE clause. SQLite could evaluate the caller's own conditions before such
- * a clause, and its errors quote values. */
-static void write_column(const struct public_table *table, const char *column, struct buffer *sql)
+/* Writes the value of a column that the caller may see in a row of its own, or a stand-in. */
+static void write_value(const struct public_table *table, const char *column, const char *may_read, const char *value,
+                        struct buffer *sql)
 {
 	if (table == NULL)
 		buffer_append_string(sql, "NULL");
 	else if (lists(table, column, ""))
-		buffer_format(sql, "t.\"%s\"", column);
+		buffer_append_string(sql, value);
 	else if (lists(table, column, "?"))
-		buffer_format(sql, "iif(%s, t.\"%s\", iif(t.\"%s\" IS NULL, NULL, ''))", table->may_read, column,
-		              column);
+		buffer_format(sql, "iif(%s, %s, iif(t.\"%s\" IS NULL, NULL, ''))", may_read, value, column);
 	else
-		buffer_format(sql, "iif(%s, t.\"%s\", NULL)", table->may_read, column);
-	buffer_format(sql, " AS \"%s\"", column);
+		buffer_format(sql, "iif(%s, %s, NULL)", may_read, value);
 }
 
-static int write_table(sqlite3 *database, const char *name, struct buffer *sql)
+/* What a caller sees of one table. */
+struct shadow {
+	const struct public_table *public_table;
+	struct namespace_table names;
+	bool is_public;    /* It sees only the public columns. */
+	struct buffer own; /* This is the condition for the rows that it sees. Empty: all. */
+	struct buffer may_read;
+};
+
+/* A person sees the public columns of all jobs, and all columns of everything in the person's namespace. */
+static void shadow_init(struct shadow *shadow, const char *name, unsigned kind)
 {
-	const struct public_table *table = find_public_table(name);
+	*shadow = (struct shadow){find_public_table(name), namespace_table_find(name, kind),
+	                          .is_public = (kind & VIEWS_PUBLIC) != 0};
+	if (shadow->public_table != NULL)
+		buffer_append_string(&shadow->may_read, shadow->public_table->may_read);
+	if (kind == VIEWS_OF_PERSON && shadow->names.is_of_all_work) {
+		buffer_append_string(&shadow->may_read, " OR ");
+		namespace_table_write_condition(&shadow->names, &shadow->may_read);
+	} else if (kind == VIEWS_OF_PERSON && shadow->names.link != NULL) {
+		shadow->is_public = false;
+		namespace_table_write_condition(&shadow->names, &shadow->own);
+	} else if (kind != VIEWS_PUBLIC) {
+		namespace_table_write_condition(&shadow->names, &shadow->own);
+	}
+}
+
+/* The conditions are part of the column, and not only of a WHERE clause. SQLite could evaluate the caller's own
+ * conditions before such a clause, and its errors quote values. */
+static void write_column(struct shadow *shadow, const char *column, struct buffer *sql)
+{
+	struct buffer value = BUFFER_EMPTY;
+	bool is_guarded = shadow->own.size != 0 && !namespace_column_is_index(&shadow->names, column);
+	namespace_table_write_value(&shadow->names, column, &value);
+	if (is_guarded)
+		buffer_format(sql, "iif(%s, ", buffer_string(&shadow->own));
+	if (shadow->is_public)
+		write_value(shadow->public_table, column, buffer_string(&shadow->may_read), buffer_string(&value), sql);
+	else
+		buffer_append_slice(sql, buffer_slice(&value));
+	buffer_format(sql, "%s AS \"%s\"", is_guarded ? ", NULL)" : "", column);
+	buffer_finish(&value);
+}
+
+static int write_table(sqlite3 *database, const char *name, unsigned kind, struct buffer *sql)
+{
+	struct shadow shadow;
+	shadow_init(&shadow, name, kind);
 	sqlite3_stmt *all = NULL;
 	char *select = sqlite3_mprintf("SELECT * FROM main.\"%w\"", name);
 	int code = select != NULL ? sqlite3_prepare_v2(database, select, -1, &all, NULL) : SQLITE_NOMEM;
 	buffer_format(sql, "CREATE TEMP VIEW \"%s\" AS SELECT ", name);
 	for (int i = 0; code == SQLITE_OK && i < sqlite3_column_count(all); i++) {
 		buffer_append_string(sql, i > 0 ? ", " : "");
-		write_column(table, sqlite3_column_name(all, i), sql);
+		write_column(&shadow, sqlite3_column_name(all, i), sql);
 	}
-	if (table != NULL)
-		buffer_format(sql, " FROM main.\"%s\" AS t;", name);
-	else
-		buffer_append_string(sql, " WHERE 0;");
+	bool is_empty = shadow.is_public && shadow.public_table == NULL;
+	buffer_format(sql, " FROM main.\"%s\" AS t WHERE %s;", name,
+	              is_empty               ? "0"
+	              : shadow.own.size != 0 ? buffer_string(&shadow.own)
+	                                     : "1");
+	buffer_finish(&shadow.own);
+	buffer_finish(&shadow.may_read);
 	sqlite3_finalize(all);
 	sqlite3_free(select);
 	return code;
 }
 
 /* A view in `main` reads the real tables, but its copy in `temp` reads their shadows. */
-static int write_view(const char *definition, struct buffer *sql)
+static int write_view(const char *name, const char *definition, unsigned kind, struct buffer *sql)
 {
+	if (namespace_view_counts_all_work(name, kind))
+		return SQLITE_OK;
 	if (!starts_with(definition, CREATE_VIEW))
 		return SQLITE_CORRUPT;
 	buffer_append_string(sql, "CREATE TEMP VIEW ");
@@ -200,26 +249,30 @@ static int write_view(const char *definition, struct buffer *sql)
 
 static void calling_person(sqlite3_context *context, int count, sqlite3_value **values)
 {
-	const char **person = sqlite3_user_data(context);
+	const struct query_viewer *viewer = sqlite3_user_data(context);
 	(void)count;
 	(void)values;
-	sqlite3_result_text(context, *person, -1, SQLITE_TRANSIENT);
+	sqlite3_result_text(context, viewer->person[0] != '\0' ? viewer->person : NULL, -1, SQLITE_TRANSIENT);
 }
 
-int public_views_create(sqlite3 *database, const char **person)
+int public_views_create(sqlite3 *database, struct query_viewer *viewer)
 {
+	const unsigned kind = query_viewer_kind(viewer);
 	static const char list[] =
 		"SELECT name, type = 'view', sql FROM main.sqlite_schema WHERE type IN ('table', 'view')"
 		" AND name NOT GLOB '" STATISTICS "*'";
 	struct buffer sql = BUFFER_EMPTY;
 	sqlite3_stmt *rows = NULL;
-	int code = sqlite3_create_function(database, "calling_person", 0, SQLITE_UTF8 | SQLITE_INNOCUOUS,
-	                                   (void *)person, calling_person, NULL, NULL);
+	int code = sqlite3_create_function(database, "calling_person", 0, SQLITE_UTF8 | SQLITE_INNOCUOUS, viewer,
+	                                   calling_person, NULL, NULL);
+	if (code == SQLITE_OK)
+		code = namespace_functions_add(database, viewer);
 	if (code == SQLITE_OK)
 		code = sqlite3_prepare_v2(database, list, -1, &rows, NULL);
 	while (code == SQLITE_OK && (code = sqlite3_step(rows)) == SQLITE_ROW) {
-		code = sqlite3_column_int(rows, 1) != 0 ? write_view(column_text(rows, 2).data, &sql)
-		                                        : write_table(database, column_text(rows, 0).data, &sql);
+		const char *name = column_text(rows, 0).data;
+		code = sqlite3_column_int(rows, 1) != 0 ? write_view(name, column_text(rows, 2).data, kind, &sql)
+		                                        : write_table(database, name, kind, &sql);
 	}
 	sqlite3_finalize(rows);
 	if (code == SQLITE_DONE)

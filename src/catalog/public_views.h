@@ -5,12 +5,13 @@
 
 #include "base/buffer.h"
 #include "base/error.h"
+#include "catalog/query_viewer.h"
 
 #include <sqlite3.h>
 
-/* Shadows every table and view, and returns SQLite's code. While a statement runs, `*person` is the Unix user whose jobs
- * it may read whole, or NULL. The variable must outlive the connection. */
-int public_views_create(sqlite3 *database, const char **person);
+/* Shadows every table and view, and returns SQLite's code. While a statement runs, `*viewer` is who it runs for. Its
+ * kind must stay the same. */
+int public_views_create(sqlite3 *database, struct query_viewer *viewer);
 
 /* Appends the statement without its INDEXED BY clauses, which views refuse. Returns ERR_DENIED if it names the schema
  * `main`, which has the real tables. Every statement for such a connection must pass through here. */

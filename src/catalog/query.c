@@ -49,8 +49,8 @@ struct query_reader {
 	struct functions functions;
 	bool (*unwanted)(const void *context);
 	const void *context;
-	bool is_public;     /* It has the views of public_views.c. */
-	const char *person; /* Those views show this user's jobs whole. */
+	bool is_public; /* It has the views of public_views.c. */
+	struct query_viewer viewer;
 };
 
 /* --- what may be asked -------------------------------------------------------------------------------------------- */
@@ -147,8 +147,10 @@ static void find_temporary(struct query_reader *reader)
 
 /* --- the reader --------------------------------------------------------------------------------------------------- */
 
-static int open_reader(const char *catalog_path, bool is_public, struct query_reader **ret_reader, struct error *error)
+int query_reader_open_for(const char *catalog_path, const struct query_viewer *viewer, struct query_reader **ret_reader,
+                          struct error *error)
 {
+	bool is_public = query_viewer_kind(viewer) != 0;
 	sqlite3 *database;
 	int result = sqlite_open_file(catalog_path, SQLITE_OPEN_READONLY, NULL, &database, error);
 	if (result != 0)
@@ -166,13 +168,14 @@ static int open_reader(const char *catalog_path, bool is_public, struct query_re
 	struct query_reader *reader = mem_zero(sizeof *reader);
 	reader->database = database;
 	reader->is_public = is_public;
+	reader->viewer = *viewer;
 	/* What a query sorts or gathers goes to temporary files when it is larger than the cache. */
 	int code = sqlite3_exec(database,
 	                        "PRAGMA cache_size = -1024; PRAGMA temp_store = FILE;"
 	                        "PRAGMA mmap_size = 0; SELECT count(*) FROM sqlite_schema",
 	                        NULL, NULL, NULL);
 	if (code == SQLITE_OK && is_public)
-		code = public_views_create(database, &reader->person);
+		code = public_views_create(database, &reader->viewer);
 	if (code == SQLITE_OK)
 		code = sqlite3_exec(database, "PRAGMA query_only = ON", NULL, NULL, NULL);
 	if (code != SQLITE_OK) {
@@ -198,17 +201,13 @@ static int open_reader(const char *catalog_path, bool is_public, struct query_re
 
 int query_reader_open(const char *catalog_path, struct query_reader **ret_reader, struct error *error)
 {
-	return open_reader(catalog_path, false, ret_reader, error);
+	return query_reader_open_for(catalog_path, &(struct query_viewer){0}, ret_reader, error);
 }
 
-int query_reader_open_public(const char *catalog_path, struct query_reader **ret_reader, struct error *error)
+void query_reader_set_viewer(struct query_reader *reader, const struct query_viewer *viewer)
 {
-	return open_reader(catalog_path, true, ret_reader, error);
-}
-
-void query_reader_set_person(struct query_reader *reader, const char *person)
-{
-	reader->person = person;
+	assert(query_viewer_kind(viewer) == query_viewer_kind(&reader->viewer));
+	reader->viewer = *viewer;
 }
 
 void query_reader_heed(struct query_reader *reader, bool (*unwanted)(const void *context), const void *context)
@@ -593,11 +592,10 @@ int query_run_typed(struct query_reader *reader, const char *sql, const char *co
 		return result;
 	/* Start over with the slower LIKE and GLOB. Replacing them cannot be undone, hence another connection. */
 	struct query_reader *other;
-	result = open_reader(sqlite3_db_filename(reader->database, "main"), reader->is_public, &other, error);
+	result = query_reader_open_for(sqlite3_db_filename(reader->database, "main"), &reader->viewer, &other, error);
 	if (result != 0)
 		return result;
 	query_reader_heed(other, reader->unwanted, reader->context);
-	other->person = reader->person;
 	other->deadline_ms = reader->deadline_ms;
 	int code = functions_replace_patterns(other->database, &other->functions);
 	result = code != SQLITE_OK ? query_failure(other, code, time_limit, error)

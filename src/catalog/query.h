@@ -6,6 +6,7 @@
 #include "base/buffer.h"
 #include "base/error.h"
 #include "base/time.h"
+#include "catalog/query_viewer.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -17,11 +18,12 @@
 struct query_reader; /* keeps its connection and prepared statements */
 
 int query_reader_open(const char *catalog_path, struct query_reader **ret_reader, struct error *error);
-/* This reader sees only the public columns of table_list.h. It refuses a statement that names `main` with ERR_DENIED. */
-int query_reader_open_public(const char *catalog_path, struct query_reader **ret_reader, struct error *error);
-/* The next queries of a public reader also see the private columns of this Unix user's jobs, or with NULL of nobody's. The
- * name is borrowed while they run. */
-void query_reader_set_person(struct query_reader *reader, const char *person);
+/* This reader sees only what the viewer may see. If that is less than all, it refuses a statement that names `main`
+ * with ERR_DENIED. */
+int query_reader_open_for(const char *catalog_path, const struct query_viewer *viewer, struct query_reader **ret_reader,
+                          struct error *error);
+/* The next queries are for another viewer of the same kind. */
+void query_reader_set_viewer(struct query_reader *reader, const struct query_viewer *viewer);
 void query_reader_close(struct query_reader *reader);
 /* Asked now and then while a query runs: true ends it with ERR_CLOSED. NULL: nobody is asked. */
 void query_reader_heed(struct query_reader *reader, bool (*unwanted)(const void *context), const void *context);

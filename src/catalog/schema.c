@@ -39,6 +39,7 @@
 #include "catalog/schema11/workload.h"
 #include "catalog/schema12/people.h"
 #include "catalog/schema13/host_paths.h"
+#include "catalog/schema13/namespaces.h"
 #include "catalog/schema13/programs.h"
 #include "catalog/schema13/retention.h"
 #include "catalog/schema13/unpublished.h"
@@ -540,6 +541,7 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 
 	/* 13. The same holds for version 12. */
 	SCHEMA_13_PROGRAMS
+	SCHEMA_13_NAMESPACES
 	SCHEMA_13_HOST_PATHS
 	SCHEMA_13_UNPUBLISHED
 	SCHEMA_13_RETENTION

@@ -6,7 +6,7 @@
 
 /* `sql` must be a statement of clusterd's own: any other could read more tables, or name the real ones. `workflows` is
  * empty or a valid list of records/name_patterns.h. */
-void scoped_query_write(const char *sql, struct slice workflows, struct buffer *out);
+void scoped_query_write(const char *sql, struct slice workflows, bool in_namespace, struct buffer *out);
 /* The same for a single instance. */
 void scoped_query_of_instance(const char *sql, uint64_t instance, struct buffer *out);
 

@@ -16,6 +16,7 @@
 #include "catalog/tables/jobs/networks.h"
 #include "catalog/tables/jobs/services.h"
 #include "catalog/tables/key_buffer.h"
+#include "catalog/tables/namespaces.h"
 #include "catalog/tables/operating_statements.h"
 #include "catalog/tables/problems.h"
 #include "catalog/tables/remembered_keys.h"
@@ -70,6 +71,7 @@ enum statement_id {
 	UNPUBLISHED_STATEMENTS(CODE_STATEMENT_ID)
 	VALUE_TYPES_STATEMENTS(CODE_STATEMENT_ID)
 	HELD_STATEMENTS(CODE_STATEMENT_ID)
+	NAMESPACE_STATEMENTS(CODE_STATEMENT_ID)
 	REMEMBERED_KEY_STATEMENTS(CODE_STATEMENT_ID)
 	STATEMENT_RANGE_COUNT,
 	STATEMENT_RANGE_CALLS,

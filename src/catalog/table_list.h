@@ -101,6 +101,7 @@
 	HASHED("personal_input", "name", "Scripts, arguments and variables of personal jobs, encrypted") \
 	HASHED("unpublished_event", "seq", "Events of deleted instances that the Kafka bridge has yet to publish") \
 	HASHED("remembered_key", "id", "Keys of instances that retention_count has deleted") \
+	HASHED("namespace", "name", "Namespaces other than default") \
 	OTHER("applied_revision", "Outcomes of the revisions of applied projects") \
 	OTHER("attempt_usage", "CPU and memory used by attempts", "attempt") \
 	OTHER("call_entry", "Internal: the index of open steps") \

@@ -1,6 +1,7 @@
 #include "client/client.h"
 
 #include "base/memory.h"
+#include "client/namespace_choice.h"
 #include "client/routing.h"
 
 #include <sys/epoll.h>
@@ -93,7 +94,8 @@ int clusterd_client_create(const struct clusterd_client_options *options, struct
 	struct clusterd_client *client = mem_zero(sizeof *client);
 	if (link_base_init(&client->base, known.addresses, known.name != NULL ? known.name : "libclusterd",
 	                   known.token != NULL ? known.token : "",
-	                   known.silence_ms != 0 ? known.silence_ms : SILENCE_MS, &failure) != 0) {
+	                   known.silence_ms != 0 ? known.silence_ms : SILENCE_MS, &failure) != 0 ||
+	    namespace_choose(known.namespace_name, client->base.namespace, &failure) != 0) {
 		link_base_finish(&client->base);
 		mem_free(client);
 		return client_say(error, &failure);

@@ -111,8 +111,14 @@ struct clusterd_client_options {
 	int consistency;       /* enum clusterd_consistency, for all that this client reads */
 	int silence_ms;        /* a node that is to answer and is silent for so long is asked for a sign of life; after twice that it is
 	                          left for another one. 0: 1000 */
+	const char *
+		namespace_name; /* All names of the client are in this namespace. NULL: that of CLUSTERD_NAMESPACE, or else
+	                               of the nearest file .clusterd-namespace; "": none. A confined token needs none. */
 };
-#define CLUSTERD_CLIENT_OPTIONS {sizeof(struct clusterd_client_options), NULL, NULL, NULL, 0, 0}
+#define CLUSTERD_CLIENT_OPTIONS                                                      \
+	{                                                                            \
+		sizeof(struct clusterd_client_options), NULL, NULL, NULL, 0, 0, NULL \
+	}
 
 /* Connects with the first request. CLUSTERD_ERR_INVALID: the addresses are not of the form; CLUSTERD_ERR_IO. */
 int clusterd_client_create(const struct clusterd_client_options *options, struct clusterd_client **ret_client,

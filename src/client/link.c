@@ -577,6 +577,7 @@ struct link *link_create(struct link_base *base, Clusterd__Wire__Role role, cons
 		.version_high = PROTOCOL_VERSION,
 		.cluster_id = "",
 		.name = base->name,
+		.namespace = base->namespace,
 		.role = role,
 	};
 	TAILQ_INSERT_TAIL(&base->links, link, entry);

@@ -7,6 +7,7 @@
 #include "base/error.h"
 #include "base/slice.h"
 #include "proto/wire.pb-c.h"
+#include "records/namespace.h"
 #include "wire/connection.h"
 #include "wire/frame.h"
 
@@ -36,6 +37,7 @@ struct link_base {
 	size_t address_count;
 	char *name;
 	char *token; /* "": none was named */
+	char namespace[NAMESPACE_MAX + 1]; /* "": none was chosen */
 	msec silence; /* of a node that is to answer */
 	/* The cluster that a node was of: others are refused until none of it has been there for a while. Who was emptied, and is a
 	 * cluster by itself now, does not answer in its place. */

@@ -6,7 +6,7 @@
 static const struct slice *find_task_name(const struct slice *aliases, uint32_t count, struct slice job)
 {
 	for (uint32_t i = 0; i < count; i++) {
-		if (names_is_of_task(aliases[i], job))
+		if (names_is_of_task(aliases[i], name_short(job)))
 			return &aliases[i];
 	}
 	return NULL;

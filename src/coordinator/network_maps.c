@@ -98,7 +98,7 @@ static int print_service(const struct network_maps *maps, const struct member *m
 	uint32_t address = 0;
 	int code = catalog_address_of(maps->catalog, &owner, &address);
 	buffer_format(out, "service %.*s " IPV4_FORMAT " %.*s", SLICE_ARGS(owner.network), IPV4_ARGS(address),
-	              SLICE_ARGS(owner.job));
+	              SLICE_ARGS(name_short(owner.job)));
 	for (uint32_t i = 0; i < networks->alias_count; i++)
 		buffer_format(out, " %.*s", SLICE_ARGS(networks->aliases[i]));
 	for (uint32_t i = 0; i < member->network->alias_count; i++)

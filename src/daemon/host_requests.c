@@ -3,6 +3,7 @@
 #include "daemon/host_internal.h"
 #include "base/memory.h"
 #include "executor/calls/kept_directories.h"
+#include "executor/tasks/task_namespace.h"
 #include "executor/tasks/task_personal.h"
 
 /* Returns 0 for a request that names no task, which no personal token may make here. */
@@ -20,6 +21,39 @@ static uint64_t allocation_of(const Clusterd__Wire__Request *request)
 	default:
 		return 0;
 	}
+}
+
+static bool names_foreign_task(struct host *host, const Clusterd__Wire__Request *request, struct slice prefix)
+{
+	uint64_t id = allocation_of(request);
+	if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_ATTACH_TASK)
+		id = request->attach_task->allocation;
+	else if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_FETCH_TASK_FILES)
+		id = request->fetch_task_files->allocation;
+	else if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_READ_OUTPUT && id == 0)
+		return request->read_output->usage_of_job != 0 &&
+		       allocations_job_is_foreign(host->allocations, request->read_output->usage_of_job, prefix);
+	for (size_t i = 0; request->body_case == CLUSTERD__WIRE__REQUEST__BODY_DELETE_TASK_FILES &&
+	                   i < request->delete_task_files->n_allocations;
+	     i++) {
+		if (allocation_is_foreign(host->allocations, request->delete_task_files->allocations[i], prefix))
+			return true;
+	}
+	return id != 0 && allocation_is_foreign(host->allocations, id, prefix);
+}
+
+/* Refuses a request about a task of another namespace. Personal jobs are in none, and admits_person decides for
+ * them. */
+static bool admits_namespace(struct host *host, uint64_t connection, uint32_t stream,
+                             const Clusterd__Wire__Request *request)
+{
+	char prefix[NAME_PREFIX_SIZE];
+	if (request->namespace_name[0] == '\0' || (request->caller != NULL && request->caller->user[0] != '\0') ||
+	    !names_foreign_task(host, request, namespace_prefix(request->namespace_name, prefix)))
+		return true;
+	gatherer_refuse(host->gatherer, connection, stream, ERR_NOT_FOUND,
+	                "the node has no such allocation in this namespace");
+	return false;
 }
 
 /* Refuses the request of a personal token unless it is about a task of that token's user. A session may outlast its
@@ -99,7 +133,7 @@ void host_serve_exec(void *context, uint64_t connection, uint32_t stream, const 
                      struct slice payload)
 {
 	struct host *host = context;
-	if (admits_person(host, connection, stream, request))
+	if (admits_namespace(host, connection, stream, request) && admits_person(host, connection, stream, request))
 		guests_request(host->guests, connection, stream, request, payload);
 }
 
@@ -134,6 +168,8 @@ void host_serve_volumes(void *context, uint64_t connection, uint32_t stream, con
 {
 	struct host *host = context;
 	char *kept = NULL;
+	if (!admits_namespace(host, connection, stream, request))
+		return;
 	bool deletes = request->body_case == CLUSTERD__WIRE__REQUEST__BODY_DELETE_TASK_FILES;
 	int code = deletes ? delete_task_files(host, request->delete_task_files) : find_kept(host, request, &kept);
 	if (code == ERR_NOT_FOUND && request->body_case == CLUSTERD__WIRE__REQUEST__BODY_FETCH_STEP)
@@ -150,7 +186,7 @@ void host_serve_output(void *context, uint64_t connection, uint32_t stream, cons
                        struct slice payload)
 {
 	struct host *host = context;
-	if (admits_person(host, connection, stream, request) &&
+	if (admits_namespace(host, connection, stream, request) && admits_person(host, connection, stream, request) &&
 	    desk_ask(host->desk, connection, stream, request, payload) != 0)
 		host_refuse_busy(host, connection, stream);
 }

@@ -180,7 +180,7 @@ void host_task_token_changed(void *context, uint64_t id, const struct task_token
 	else if (valid && token->keys.size != 0)
 		node_add_keys_credential(node, &key, id, token->keys);
 	else if (valid) /* The number may come from a damaged file. */
-		node_add_task_credential(node, &key, id,
+		node_add_task_credential(node, &key, id, token->job,
 		                         roles[token->access <= ACCESS_WRITE ? token->access : ACCESS_NONE]);
 	else
 		node_remove_task_credential(node, key.identity);

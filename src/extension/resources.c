@@ -286,6 +286,7 @@ void resources_schedule_client(struct clusterd_extension *extension)
 struct clusterd_client *clusterd_extension_client(struct clusterd_extension *extension)
 {
 	struct clusterd_client_options options = CLUSTERD_CLIENT_OPTIONS;
+	options.namespace_name = "";
 	struct loop *loop = extension->runtime->loop;
 	struct clusterd_error error;
 	if (extension->client != NULL)

@@ -173,6 +173,17 @@ static bool check_role(struct exchange *exchange, const struct credential *crede
 	return false;
 }
 
+/* The node checks the native requests. The metrics are the only route that reads its state without one. */
+static bool check_confinement(struct exchange *exchange, const struct credential *credential)
+{
+	const char *own = credential->scope.namespace;
+	if (own[0] == '\0' || (strcmp(own, exchange->namespace) == 0 && exchange->route != metrics_routes))
+		return true;
+	reply_problem(exchange, 403, "forbidden", "permission denied: token \"%s\" is confined to the namespace %s",
+	              credential->name, own);
+	return false;
+}
+
 static bool starts_with(const char *text, const char *prefix)
 {
 	return strncmp(text, prefix, strlen(prefix)) == 0;
@@ -218,7 +229,9 @@ bool auth_check_token(struct exchange *exchange)
 	memcpy(exchange->identity, credential->key.identity, TOKEN_IDENTITY_SIZE);
 	exchange->authenticated = true;
 	exchange_set_user(exchange, node_pool_user(exchange->http->node, credential));
-	return check_role(exchange, credential);
+	if (exchange->namespace[0] == '\0')
+		memcpy(exchange->namespace, credential->scope.namespace, sizeof exchange->namespace);
+	return check_role(exchange, credential) && check_confinement(exchange, credential);
 }
 
 bool auth_check_still_valid(struct exchange *exchange)

@@ -92,6 +92,7 @@ struct exchange {
 	struct link_claims *link_claims;       /* of the link that it was made with, in place of a token; NULL: none */
 	const char *instance_key;              /* the key:KEY that handle_by_key has replaced; NULL: none */
 	bool has_scoped_key;                   /* see records/scoped_key.h */
+	char namespace[NAMESPACE_MAX + 1];     /* that of its path, or else of its token; empty: none */
 	const char *part;        /* the part of the body that is being read, which reply_error names; NULL: none */
 	struct pool_claim claim; /* of exchange_claim */
 	bool authenticated;

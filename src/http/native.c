@@ -11,6 +11,7 @@
 #include "wire/crypto/digest.h"
 #include "wire/message.h"
 #include "wire/request.h"
+#include "wire/short_names.h"
 
 #include <assert.h>
 #include <fcntl.h>
@@ -30,6 +31,7 @@ struct delivery {
 	int descriptor;
 	struct buffer bytes;
 	size_t message_size;
+	struct arena arena; /* This holds its copy without the prefix of a namespace. */
 	STAILQ_ENTRY(delivery) link;
 };
 
@@ -136,6 +138,7 @@ void *native_prepare(struct exchange *exchange, struct native *native, uint32_t 
 	*native = (struct native){.exchange = exchange, .message = CLUSTERD__WIRE__REQUEST__INIT, .descriptor = -1};
 	native->timer = loop_timer_create(exchange->http->loop, on_timer, native);
 	native->message.body_case = type;
+	native->message.namespace_name = exchange->namespace;
 	memcpy((char *)&native->message + field->offset, &body, sizeof body);
 	if (strcmp(level, "leader") == 0)
 		native->message.consistency = CLUSTERD__WIRE__CONSISTENCY__CONSISTENCY_LEADER;
@@ -440,13 +443,16 @@ static void deliver(struct http_client *client, struct delivery *delivery, const
 		return;
 	if (!response->more)
 		withdraw(native, false);
+	char prefix[NAME_PREFIX_SIZE];
+	response = response_omit_prefix(&delivery->arena, namespace_prefix(native->exchange->namespace, prefix),
+	                                response, &payload);
 	if (response->error != NULL && response->error->code != 0) {
 		fail(native, response->error);
 		return;
 	}
 	if (!response->more)
 		settle(native);
-	links_reveal(native->exchange, response, delivery->bytes.data + delivery->message_size, payload.size);
+	links_reveal(native->exchange, response, (char *)(uintptr_t)payload.data, payload.size);
 	native->descriptor = delivery->descriptor;
 	delivery->descriptor = -1;
 	native->exchange->answered = native;
@@ -459,6 +465,7 @@ static void delivery_free(struct http_client *client, struct delivery *delivery)
 	if (delivery->descriptor >= 0)
 		close(delivery->descriptor);
 	buffer_finish(&delivery->bytes);
+	arena_finish(&delivery->arena);
 	mem_free(delivery);
 }
 

@@ -495,10 +495,24 @@ static bool admit(struct exchange *exchange, const char *path)
 	       check_cluster(exchange) && ((route != NULL && route->is_public) || auth_check_token(exchange));
 }
 
+/* Takes /ns/NAME off the front of /ns/NAME/v1/…, and returns the rest. */
+static const char *take_namespace(struct exchange *exchange, const char *path)
+{
+	struct slice name = name_without_prefix(SLICE("/ns/"), slice_of(path));
+	name.size = strcspn(name.data, "/");
+	const char *rest = name.data + name.size;
+	if (name.data == path || strncmp(rest, "/v1/", strlen("/v1/")) != 0 || namespace_check(name, NULL) != 0)
+		return path;
+	if (strncmp(rest, "/v1/backups", strlen("/v1/backups")) != 0) /* They are of the whole cluster. */
+		memcpy(exchange->namespace, name.data, name.size);
+	return rest;
+}
+
 void router_dispatch(struct exchange *exchange)
 {
 	const struct evhttp_uri *uri = evhttp_request_get_evhttp_uri(exchange->request);
 	const char *path = uri != NULL && evhttp_uri_get_path(uri) != NULL ? evhttp_uri_get_path(uri) : "";
+	path = take_namespace(exchange, path);
 	struct slice segments[ROUTE_PARAMETERS_MAX] = {0};
 	struct buffer allowed = BUFFER_EMPTY;
 	const struct route *route = find_route(method_of(exchange), path, segments, &allowed);

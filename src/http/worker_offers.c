@@ -72,7 +72,10 @@ static bool check_scope(struct exchange *exchange, Clusterd__Wire__OfferedProces
 		return false;
 	const struct credential *credential = node_credential(exchange->http->node, exchange->identity);
 	for (size_t i = 0; i < count && credential != NULL && token_role_is_scoped(credential->role); i++) {
-		if (token_scope_check_name(credential, slice_of(processes[i]->name), &error) != 0) {
+		char prefix[NAME_PREFIX_SIZE];
+		struct slice name = name_with_prefix(&exchange->arena, namespace_prefix(exchange->namespace, prefix),
+		                                     slice_of(processes[i]->name));
+		if (token_scope_check_name(credential, name, &error) != 0) {
 			reply_error(exchange, error.code, error.text);
 			return false;
 		}
@@ -116,15 +119,32 @@ static void write_pair(struct buffer *list, const char *process, const char *key
 	json_end_object(&json);
 }
 
+/* The node knows only stored names. It refuses an offer with a tilde, so the advice of other namespaces is never
+ * sent. */
+static struct slice ask_advice(struct http *http, const struct worker_offers *offers,
+                               const Clusterd__Wire__OfferedProcess *process, struct buffer *warning)
+{
+	char text[NAME_PREFIX_SIZE];
+	struct slice prefix = namespace_prefix(offers->namespace, text);
+	Clusterd__Wire__OfferedProcess stored = *process;
+	struct buffer whole = BUFFER_EMPTY;
+	stored.name = mem_format("%s%s", text, process->name);
+	struct slice signature = strchr(process->name, '~') == NULL ? node_worker_advice(http->node, &stored, &whole)
+	                                                            : SLICE("");
+	namespace_omit(prefix, buffer_slice(&whole), warning);
+	buffer_finish(&whole);
+	mem_free(stored.name);
+	return signature;
+}
+
 bool offers_pin(struct http *http, struct worker_offers *offers)
 {
 	struct buffer ignored = BUFFER_EMPTY;
 	bool pinned = false;
 	for (size_t i = 0; i < offers->count; i++) {
 		Clusterd__Wire__OfferedProcess *process = offers->processes[i];
-		struct slice newest = process->signature == to_be_pinned
-		                              ? node_worker_advice(http->node, process, &ignored)
-		                              : SLICE("");
+		struct slice newest = process->signature == to_be_pinned ? ask_advice(http, offers, process, &ignored)
+		                                                         : SLICE("");
 		if (newest.size == 0)
 			continue;
 		process->signature = arena_string(&offers->arena, newest);
@@ -146,7 +166,7 @@ bool offers_review(struct http *http, struct worker_offers *offers)
 	bool pinned = offers_pin(http, offers);
 	for (size_t i = 0; i < offers->count; i++) {
 		buffer_clear(&message);
-		bool unknown = node_worker_advice(http->node, offers->processes[i], &message).size == 0;
+		bool unknown = ask_advice(http, offers, offers->processes[i], &message).size == 0;
 		if (unknown && offers->workflows != NULL) { /* The advice may suggest a name outside the scope. */
 			buffer_clear(&message);
 			buffer_format(&message, "there is no process or workflow %s yet", offers->processes[i]->name);

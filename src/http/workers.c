@@ -229,6 +229,7 @@ static int send_offer(struct worker *worker, Clusterd__Wire__Offer *message, str
 	message->processes = worker->offers.processes;
 	message->n_processes = worker->offers.count;
 	message->host = worker->host;
+	message->namespace_name = worker->offers.namespace;
 	message->pid = worker->pid;
 	message->allocation = worker->allocation;
 	message->retiring = worker->retiring;
@@ -571,9 +572,12 @@ static void handle_poll(struct exchange *exchange)
 		reply_problem(exchange, 429, "busy", "this node already serves %d HTTP workers", WORKERS_MAX);
 		return;
 	}
-	if (worker == NULL)
+	if (worker == NULL) {
 		worker = worker_create(http, id, workflows);
-	if (strcmp(worker->offers.workflows != NULL ? worker->offers.workflows : "", workflows) != 0) {
+		memcpy(worker->offers.namespace, exchange->namespace, sizeof exchange->namespace);
+	}
+	if (strcmp(worker->offers.workflows != NULL ? worker->offers.workflows : "", workflows) != 0 ||
+	    strcmp(worker->offers.namespace, exchange->namespace) != 0) {
 		reply_error(exchange, ERR_DENIED, "permission denied: a worker with another scope has this id");
 		return;
 	}

@@ -37,12 +37,13 @@ struct worker_offers {
 	struct arena arena;
 	Clusterd__Wire__OfferedProcess **processes;
 	size_t count;
-	uint64_t definitions;   /* the node's, as of the last review; UINT64_MAX: there was none */
-	struct buffer warnings; /* JSON objects, separated by commas */
-	struct buffer pinned;   /* the same, for the signatures that the worker does not know yet */
-	char *workflows;        /* the scope of the worker's token; NULL: it has none */
-	bool warn;              /* the worker does not know these warnings yet */
-	bool of_task;           /* of a worker job: it gets the calls of its build, whatever is registered */
+	uint64_t definitions;              /* the node's, as of the last review; UINT64_MAX: there was none */
+	struct buffer warnings;            /* JSON objects, separated by commas */
+	struct buffer pinned;              /* the same, for the signatures that the worker does not know yet */
+	char *workflows;                   /* the scope of the worker's token; NULL: it has none */
+	char namespace[NAMESPACE_MAX + 1]; /* The names here lack its prefix. */
+	bool warn;                         /* the worker does not know these warnings yet */
+	bool of_task;                      /* of a worker job: it gets the calls of its build, whatever is registered */
 };
 
 /* Replaces the offers with the poll's. Returns false if it has responded with an error. */

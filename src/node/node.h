@@ -5,6 +5,7 @@
 #define CLUSTERD_NODE_NODE_H
 
 #include "base/arena.h"
+#include "catalog/query_viewer.h"
 #include "records/program_usage.h"
 #include "base/buffer.h"
 #include "base/error.h"
@@ -38,8 +39,7 @@ struct node_query {
 	uint32_t row_limit;
 	msec time_limit;
 	struct pool_user user;
-	bool is_public;     /* It may read only the public columns (catalog/table_list.h). */
-	const char *person; /* Unless this is NULL, it may also read the private columns of this user's jobs. */
+	struct query_viewer viewer;
 };
 
 #define NODE_CLUSTER_ID_SIZE 33 /* 32 hex digits and a NUL; "": none yet */
@@ -381,7 +381,7 @@ bool node_credentials_pending(const struct node *node);
 bool node_connection_authenticated(struct node *node, uint64_t connection,
                                    const unsigned char identity[TOKEN_IDENTITY_SIZE]);
 /* A credential that only this node accepts, limited to one allocation, or to a step if that is 0. Removal closes its connections. */
-void node_add_task_credential(struct node *node, const struct token_key *key, uint64_t allocation,
+void node_add_task_credential(struct node *node, const struct token_key *key, uint64_t allocation, struct slice job,
                               enum token_role role);
 void node_add_worker_credential(struct node *node, const struct token_key *key, uint64_t allocation, struct slice job);
 void node_add_keys_credential(struct node *node, const struct token_key *key, uint64_t allocation, struct slice prefix);

@@ -160,7 +160,9 @@ static int find_outboxes(const struct node *node, struct problem_list *list)
 	     job = job->by_name.next) {
 		if (job_kind(job) != JOB_WORKER)
 			continue;
-		char *prefix = mem_format(JOB_KEYS_PREFIX "%.*s/" OUTBOX_KEY_PREFIX, SLICE_ARGS(job->definition->name));
+		char *prefix = mem_format("%.*s" JOB_KEYS_PREFIX "%.*s/" OUTBOX_KEY_PREFIX,
+		                          SLICE_ARGS(name_prefix(job->definition->name)),
+		                          SLICE_ARGS(name_short(job->definition->name)));
 		code = catalog_keys(node->catalog, slice_of(prefix), SLICE(""), take_outbox, list);
 		mem_free(prefix);
 	}

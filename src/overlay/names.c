@@ -89,6 +89,13 @@ static uint32_t address_as(const struct network_map *map, const struct map_servi
 	return 0;
 }
 
+/* All networks of a client are in its own namespace, whose prefix it does not write. */
+static struct slice without_namespace(const char *network)
+{
+	const char *tilde = strchr(network, '~');
+	return slice_of(tilde != NULL ? tilde + 1 : network);
+}
+
 /* Only the first of the client's networks that has the name answers, so that a job has one address even if the client
  * shares several networks with it. An empty `network` stands for all. */
 static void search(const struct network_map *map, uint32_t client, struct slice name, struct slice network,
@@ -99,7 +106,7 @@ static void search(const struct network_map *map, uint32_t client, struct slice 
 		if (answer->count > 0 && (i == 0 || service[-1].network != service->network))
 			return;
 		if (table_get(&map->members, map_member_key(service->network, client), 0) == 0 ||
-		    (network.size != 0 && !matches(network, slice_of(service->network_name))))
+		    (network.size != 0 && !matches(network, without_namespace(service->network_name))))
 			continue;
 		uint32_t address = address_as(map, service, name, meaning);
 		if (address != 0)

@@ -110,6 +110,11 @@
 	" (SELECT substr(v.setting, 15) FROM job_setting AS p JOIN job_setting AS v USING (name, version)" \
 	"  WHERE p.setting = 'project.name' AND p.value = ?1 AND v.setting GLOB 'shared_volume.*') ORDER BY 1, 2, 3"
 
+/* Another project of which a service mounts the shared volume ?2, unless that service has been removed. */
+#define PROJECT_OTHER_USER \
+	"SELECT s.project FROM project_service AS s JOIN job_setting AS v ON v.name = s.job_name AND v.version = s.target" \
+	" WHERE s.project <> ?1 AND v.setting = 'shared_volume.' || ?2 ORDER BY 1 LIMIT 1"
+
 /* The prefixes of the keys of stopped services that have no shared volume except those in ?2, between blanks. */
 #define PROJECT_FREE_KEYS \
 	"SELECT DISTINCT k.value FROM job_setting AS p JOIN job_setting AS k USING (name, version)" \

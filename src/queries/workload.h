@@ -36,7 +36,7 @@
 	"  FROM json_each(resource_ids) AS r), (SELECT group_concat(value || ' ' || key, ', ') FROM json_each(resources)))" \
 	"  AS resources, node, since_ms, why, iif(label IS NULL, NULL, owner) AS owner FROM listed ORDER BY state, position"
 #define WORK_IS_KNOWN \
-	"SELECT 1 FROM process WHERE name = ?1 UNION ALL SELECT 1 FROM job WHERE id = ?1" \
+	"SELECT 1 FROM process WHERE name = ?1 UNION ALL SELECT 1 FROM job WHERE id = ?1 OR name = ?1" \
 	" UNION ALL SELECT 1 FROM (SELECT NULL AS job_label) WHERE EXISTS (SELECT 1 FROM job WHERE job_label = ?1) LIMIT 1"
 #define NODE_NAME_OF "SELECT name FROM node WHERE ?1 IN (name, id || '')"
 

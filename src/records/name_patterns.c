@@ -1,6 +1,8 @@
 /* Checks lists of name patterns, and matches names against them. */
 #include "records/name_patterns.h"
 
+#include "records/namespace.h"
+
 #include <stdint.h>
 
 bool name_patterns_valid(struct slice patterns)
@@ -8,6 +10,9 @@ bool name_patterns_valid(struct slice patterns)
 	static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_*";
 	bool in_pattern = false;
 	for (size_t i = 0; i < patterns.size; i++) {
+		if (!in_pattern &&
+		    (i += name_prefix((struct slice){patterns.data + i, patterns.size - i}).size) == patterns.size)
+			return false;
 		char c = patterns.data[i];
 		if (c == ',' ? !in_pattern : memchr(allowed, c, sizeof allowed - 1) == NULL)
 			return false;
@@ -56,7 +61,7 @@ static bool matches(struct slice pattern, struct slice name)
 bool name_patterns_match(struct slice patterns, struct slice name)
 {
 	for (struct slice pattern; name_patterns_next(&patterns, &pattern);) {
-		if (matches(pattern, name))
+		if (names_share_namespace(pattern, name) && matches(pattern, name))
 			return true;
 	}
 	return false;
@@ -65,10 +70,22 @@ bool name_patterns_match(struct slice patterns, struct slice name)
 bool name_patterns_match_all(struct slice patterns)
 {
 	for (struct slice pattern; name_patterns_next(&patterns, &pattern);) {
-		if (slice_is(pattern, "*"))
+		if (slice_is(name_short(pattern), "*"))
 			return true;
 	}
 	return false;
+}
+
+struct slice name_patterns_with_prefix(struct arena *arena, struct slice prefix, struct slice patterns)
+{
+	struct buffer all = BUFFER_EMPTY;
+	if (prefix.size == 0 || patterns.size == 0)
+		return patterns;
+	for (struct slice pattern; name_patterns_next(&patterns, &pattern);)
+		buffer_format(&all, "%s%.*s%.*s", all.size != 0 ? "," : "", SLICE_ARGS(prefix), SLICE_ARGS(pattern));
+	struct slice kept = slice_of(arena_string(arena, buffer_slice(&all)));
+	buffer_finish(&all);
+	return kept;
 }
 
 static char folded(char character)

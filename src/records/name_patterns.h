@@ -3,6 +3,7 @@
 #define CLUSTERD_RECORDS_NAME_PATTERNS_H
 
 #include "base/slice.h"
+#include "base/arena.h"
 
 /* Precedes the name of a worker job, in place of patterns. No pattern and no name of a token has a colon. */
 #define JOB_SCOPE_PREFIX "job:"
@@ -14,6 +15,8 @@ bool name_patterns_match(struct slice patterns, struct slice name);
 /* Removes the first pattern from the list. Returns false if the list is empty. */
 bool name_patterns_next(struct slice *patterns, struct slice *ret_pattern);
 bool name_patterns_match_all(struct slice patterns); /* one of them is a lone asterisk */
+/* A pattern matches only within the namespace of its own prefix. This gives each of them that prefix. */
+struct slice name_patterns_with_prefix(struct arena *arena, struct slice prefix, struct slice patterns);
 /* Whether the text is the name in any case, or starts with it and goes on with neither a letter nor a digit. */
 bool name_begins(struct slice name, struct slice text);
 

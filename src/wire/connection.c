@@ -1,6 +1,7 @@
 #include "wire/connection.h"
 
 #include "base/memory.h"
+#include "records/namespace.h"
 #include "wire/message.h"
 
 #include <assert.h>
@@ -29,6 +30,7 @@ struct connection {
 	uint64_t next_offset;
 	char *peer;
 	char *cluster;
+	char namespace[NAMESPACE_MAX + 1];
 	enum connection_refusal refusal;
 	connection_guard *guard;
 	void *guard_context;
@@ -136,6 +138,7 @@ void connection_begin(struct connection *connection, struct buffer *out)
 	hello.name = borrowed(config->name);
 	hello.role = config->role;
 	hello.features = config->features;
+	hello.namespace_name = borrowed(config->namespace != NULL ? config->namespace : "");
 	if (config->role == CLUSTERD__WIRE__ROLE__ROLE_PEER) {
 		introduce(connection, &introduction);
 		introduction.spare = connection->purpose.spare;
@@ -154,6 +157,7 @@ static void send_welcome(struct connection *connection, Clusterd__Wire__Error *r
 	welcome.cluster_id = borrowed(connection->config->cluster_id);
 	welcome.node = borrowed(connection->config->name);
 	welcome.features = connection->config->features;
+	welcome.namespace_name = connection->namespace;
 	if (refusal == NULL && connection->role == CLUSTERD__WIRE__ROLE__ROLE_PEER) {
 		introduce(connection, &introduction);
 		welcome.peer = &introduction;
@@ -269,6 +273,10 @@ static int accept_hello(struct connection *connection, const Clusterd__Wire__Hel
 		                         (unsigned)config->version_low, (unsigned)config->version_high));
 	bool is_peer = hello->role == CLUSTERD__WIRE__ROLE__ROLE_PEER;
 	int code = check_name(hello->name, "a name", error);
+	if (code == 0 && hello->namespace_name[0] != '\0' && strcmp(hello->namespace_name, NAMESPACE_OWN) != 0)
+		code = namespace_check(slice_of(hello->namespace_name), error);
+	if (code == 0)
+		memcpy(connection->namespace, hello->namespace_name, strlen(hello->namespace_name));
 	if (code == 0 && !is_peer) /* The guard must also see the nodes of other clusters. */
 		code = check_cluster(connection, hello->cluster_id, "the connecting side expects", error);
 	if (code != 0)
@@ -339,6 +347,13 @@ static int accept_welcome(struct connection *connection, const Clusterd__Wire__W
 		               error_set(error, ERR_VERSION, "protocol version mismatch: the node chose %u, this side supports %u to %u",
 		                         (unsigned)welcome->version, (unsigned)config->version_low,
 		                         (unsigned)config->version_high));
+	/* All that a node of release 0.10 has is in `default`. */
+	if (config->namespace != NULL && strcmp(config->namespace, welcome->namespace_name) != 0 &&
+	    namespace_prefix(config->namespace, (char[NAME_PREFIX_SIZE]){0}).size != 0)
+		return refused(connection, REFUSAL_VERSION,
+		               error_set(error, ERR_VERSION,
+		                         "the namespace %s needs a node of release 0.11; upgrade it first",
+		                         config->namespace));
 	int code = check_name(welcome->node, "a name", error);
 	if (code == 0)
 		code = check_cluster(connection, welcome->cluster_id, "the node belongs to", error);
@@ -563,6 +578,11 @@ const char *connection_cluster(const struct connection *connection)
 uint32_t connection_retry_after_ms(const struct connection *connection)
 {
 	return connection->retry_after_ms;
+}
+
+const char *connection_namespace(const struct connection *connection)
+{
+	return connection->namespace;
 }
 
 uint64_t connection_peer_id(const struct connection *connection)

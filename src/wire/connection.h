@@ -54,6 +54,7 @@ struct connection_config {
 	uint64_t features;      /* what this side can do; each side learns the other's */
 	Clusterd__Wire__Role role; /* client: as what it connects */
 	const struct connection_node *node; /* role peer: who connects; server: NULL, peers are not taken here */
+	const char *namespace;              /* client: the one that it chooses; NULL or "": none */
 };
 
 /* Why two do not come together, to be counted. */
@@ -129,6 +130,8 @@ uint64_t connection_features(const struct connection *connection); /* of the oth
 Clusterd__Wire__Role connection_role(const struct connection *connection);
 const char *connection_peer(const struct connection *connection);    /* name of the other side; "" before */
 const char *connection_cluster(const struct connection *connection); /* the client's: as the server said, also in a refusal; "" before */
+const char *connection_namespace(
+	const struct connection *connection); /* the server's: what the client has chosen, or "" */
 /* These tell the same of a peer. */
 uint64_t connection_peer_id(const struct connection *connection);
 uint64_t connection_peer_process(const struct connection *connection);

@@ -29,7 +29,7 @@ static void look_at_job(const struct definition *definition)
 
 static int register_once(struct registry *registry, struct slice text, uint32_t *ret_new)
 {
-	const struct source_file file = {SLICE("fuzz.flow"), text};
+	const struct source_file file = {.path = SLICE("fuzz.flow"), .text = text};
 	const struct attachment attachment = {SLICE("split.sh"), SLICE("00112233445566778899aabbccddeeff"), {0}};
 	struct registration registration;
 	struct buffer out = BUFFER_EMPTY;

@@ -103,7 +103,7 @@ class View(NodeTest):
             for command in private + others:
                 for form in ("table", "json"):
                     self.assertNotIn(MARKER, self.ctl(who, *command.split(), "-o", form), (who, command))
-            self.assertRegex(self.ctl(who, "workflow", "list"), "Pay.*completed")
+            self.assertEqual("Pay" in self.ctl(who, "workflow", "list"), who == "view")
             self.assertRegex(self.ctl(who, "job", "list"), "report.*completed")
             self.assertRegex(self.ctl(who, "workload"), "needy.*something that it needs is not ready")
         for command in ("workflow show 2", "workflow history 2", "job status web", "job status needy", "problems"):

@@ -275,7 +275,7 @@ class WorkerJobs(NodeTest):
         script += 'echo "$call" | sed s/input/output/; read -r call'
         command = [CLUSTERCTL, "worker", "run", "--data-dir", str(self.node.directory), "-p", "Native", "--slots", "1"]
         command += ["--", "sh", "-c", script]
-        job = f"job native {{ type = service  exec = {json.dumps(command)}  stop_grace = 100ms }}"
+        job = f"job native {{ type = service  exec = {json.dumps(command)}  trusted = true  stop_grace = 100ms }}"
         source = "process Native() -> Json { retries = 0 } workflow Once() -> Json { Native() }"
         self.node.post("/v1/definitions", source)
         self.node.post("/v1/jobs", job)

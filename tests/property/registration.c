@@ -43,7 +43,7 @@ static bool do_register(struct registry *registry, const struct texts *texts, bo
 	struct buffer diagnostics = BUFFER_EMPTY;
 	struct error error = {0};
 	for (uint32_t i = 0; i < texts->count; i++)
-		files[i] = (struct source_file){SLICE("program.flow"), buffer_slice(&texts->files[i])};
+		files[i] = (struct source_file){.path = SLICE("program.flow"), .text = buffer_slice(&texts->files[i])};
 	int code = registry_register(registry, files, texts->count, NULL, 0, dry_run, ret_registration, &diagnostics,
 	                             &error);
 	if (code != 0)

@@ -126,7 +126,7 @@ static bool try_seed(uint64_t seed, bool keep_going)
 	struct registry *registry;
 	struct registration registration;
 	scopes_generate_retryable(&random, &arena, &source);
-	const struct source_file file = {SLICE("random.flow"), buffer_slice(&source)};
+	const struct source_file file = {.path = SLICE("random.flow"), .text = buffer_slice(&source)};
 	registry_create(&registry);
 	int code = registry_register(registry, &file, 1, NULL, 0, false, &registration, NULL, NULL);
 	assert(code == 0);

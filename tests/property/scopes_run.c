@@ -222,7 +222,7 @@ static bool try_seed(uint64_t seed, struct counts *counts)
 	struct registry *registry;
 	struct registration registration;
 	const struct node *root = scopes_generate(&random, &arena, &source);
-	const struct source_file file = {SLICE("random.flow"), buffer_slice(&source)};
+	const struct source_file file = {.path = SLICE("random.flow"), .text = buffer_slice(&source)};
 	registry_create(&registry);
 	bool fine = registry_register(registry, &file, 1, NULL, 0, false, &registration, &diagnostics, NULL) == 0;
 	if (fine) {

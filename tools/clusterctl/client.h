@@ -23,6 +23,7 @@ struct client_options {
 	const char *token;   /* shown over TCP; NULL: that of the user's own secret */
 	const char *cluster; /* the id of the only cluster to talk to; outlives the client; NULL: any */
 	enum clusterd_consistency consistency; /* of what is read, where a request does not say otherwise */
+	const char *namespace;                 /* NULL or "": none */
 };
 
 /* An answer; released with reply_finish. */

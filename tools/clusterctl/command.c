@@ -10,17 +10,24 @@
 const struct flag global_flags[FLAGS_MAX + 1] = {
 	{"--address", NULL, "HOST:PORT,…",
          "nodes to try, in order (default: CLUSTERD_SOCKET, CLUSTERD_ADDRESS, or the socket in the data directory)"},
-	{"--data-dir", NULL, "DIR", "data directory of a local node (default: CLUSTERD_DATA_DIR, except to stop or restore one)"},
-	{"--output", "-o", "FORM", "output format: table, json, jsonl, or wide, which is a table that shortens no cell"},
+	{"--data-dir", NULL, "DIR",
+         "data directory of a local node (default: CLUSTERD_DATA_DIR, except to stop or restore one)"},
+	{"--output", "-o", "FORM",
+         "output format: table, json, jsonl, or wide, which is a table that shortens no cell"},
 	{"--timeout", NULL, "DURATION", "how long to wait for a response (default 10s)"},
 	{"--help", "-h", NULL, "show help for a command"},
 	{"--version", NULL, NULL, "print the version"},
 	{"--consistency", NULL, "HOW",
-         "read consistency: linearizable, leader, or local, which may be stale (default: CLUSTERD_CONSISTENCY, or linearizable)"},
+         "read consistency: linearizable, leader, or local, which may be stale (default: CLUSTERD_CONSISTENCY, or "
+         "linearizable)"},
 	{"--token-file", NULL, "FILE",
-         "file with the token that authenticates TCP connections, such as a node's DIR/token (default: CLUSTERD_TOKEN, the data "
+         "file with the token that authenticates TCP connections, such as a node's DIR/token (default: CLUSTERD_TOKEN, "
+         "the data "
          "directory's token, or the token of your own secret)"},
 	{"--context", NULL, "NAME", "use the addresses and token of this saved context (default: CLUSTERD_CONTEXT)"},
+	{"--namespace", NULL, "NAME",
+         "use the names of this namespace (default: CLUSTERD_NAMESPACE, the nearest file .clusterd-namespace, or the "
+         "context's)"},
 };
 
 const struct command_topic *const command_topics[] = {

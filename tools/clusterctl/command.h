@@ -49,6 +49,7 @@ struct context {
 	const char *token;            /* NULL: none was named */
 	const char *context_name;     /* of the saved context that applies; NULL: none */
 	const char *cluster;          /* the id that this context requires; NULL: none */
+	const char *namespace;        /* that the user has chosen; NULL or "": none */
 	struct arena arena;           /* lasts as long as the command */
 	enum output_form form;
 	bool form_given;

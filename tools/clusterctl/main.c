@@ -8,6 +8,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "cluster/namespaces.h"
 #include "lang/parser.h"
 #include "net/address.h"
 #include "os/log.h"
@@ -80,6 +81,7 @@ struct client_options client_options_of(const struct context *context)
 		.token = context->token,
 		.cluster = context->cluster,
 		.consistency = context->consistency,
+		.namespace = context->namespace,
 	};
 }
 
@@ -422,6 +424,7 @@ static int run_command(const struct command_line *command, struct typed *typed, 
 	}
 	context->arguments = &arguments;
 	int code = arguments_check_text(&arguments, !command->takes_bytes);
+	keep_to_one_namespace(context, &arguments);
 	if (code == EXIT_DONE)
 		code = command->run(context, &arguments);
 	context->arguments = NULL;
@@ -479,6 +482,8 @@ static int run(int argc, char **argv)
 	}
 	code = choose_node(&context, command, global_value(&typed, "--context"), global_value(&typed, "--address"),
 	                   global_value(&typed, "--token-file"));
+	if (code == 0)
+		code = choose_namespace(&context, command, global_value(&typed, "--namespace"));
 	if (code == 0)
 		code = run_command(command, &typed, taken, &context);
 	reply_finish(&context.last_reply);

@@ -1,5 +1,16 @@
 // The frame around every page: navigation, the state of the connection, and keyboard shortcuts.
-import { canChange, canOpen, getStatus, logOut, messageOf, readLocally, seesValues } from "../lib/api.js";
+import {
+  canChange,
+  canOpen,
+  chooseNamespace,
+  getStatus,
+  listNamespaces,
+  logOut,
+  messageOf,
+  namespace,
+  readLocally,
+  seesValues,
+} from "../lib/api.js";
 import { h, patch } from "../lib/dom.js";
 import { capitalize } from "../lib/format.js";
 import { currentAddress, href, navigate } from "../lib/view.js";
@@ -136,6 +147,18 @@ async function watchConnection(view, indicator, banner) {
   }
 }
 
+/** A cluster without namespaces shows no choice. @param {HTMLElement} place */
+async function offerNamespaces(place) {
+  const names = await listNamespaces().catch(() => []);
+  if (names.length === 0 && namespace() === "") return;
+  const options = ["", "default", ...names].map((name) =>
+    h("option", { value: name, selected: name === namespace() }, name || "All namespaces"),
+  );
+  const select = /** @type {HTMLSelectElement} */ (h("select", { "aria-label": "Namespace" }, options));
+  select.addEventListener("change", () => chooseNamespace(select.value));
+  place.after(select);
+}
+
 /** Returns the frame, and the element in it that holds the page. @param {View} view */
 export function shell(view) {
   const main = h("main", { tabindex: -1 });
@@ -177,5 +200,6 @@ export function shell(view) {
   const role =
     !canChange() && h("span", { class: "chip role" }, seesValues() ? "Read-only login" : "Names and states only");
   const sidebar = h("aside", { class: "sidebar" }, brand, navigation, role, indicator, tools);
+  offerNamespaces(brand);
   return { element: h("div", { class: "app" }, sidebar, h("div", { class: "content" }, banner, main)), main };
 }

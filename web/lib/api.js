@@ -9,6 +9,7 @@ export const EMPTY = Symbol("empty");
 
 const TOKEN_KEY = "clusterd.token";
 const ROLE_KEY = "clusterd.role";
+const NAMESPACE_KEY = "clusterd.namespace";
 const WRITE_ATTEMPTS = 4;
 const READ_TIMEOUT_MS = 20_000;
 /** A browser opens six connections to a host. Reads that wait for a leader must leave some for the status and for writes. */
@@ -70,7 +71,25 @@ export const canOpen = (section) =>
 
 export const isAdmin = () => localStorage.getItem(ROLE_KEY) === "admin";
 
+/** The namespace of this tab, or "" for the stored names of all that the login may see. */
+export const namespace = () => sessionStorage.getItem(NAMESPACE_KEY) ?? "";
+
+/** Ids in the address may belong to the previous one, so the page starts again. @param {string} name */
+export function chooseNamespace(name) {
+  sessionStorage.setItem(NAMESPACE_KEY, name);
+  location.hash = "";
+  location.reload();
+}
+
+/** The namespaces besides `default`. @returns {Promise<string[]>} */
+export async function listNamespaces() {
+  const body = JSON.stringify({ sql: "SELECT name FROM namespace" });
+  const { rows } = await read("POST", "sql", consistency(), body);
+  return rows.map((/** @type {string[]} */ [name]) => name);
+}
+
 export function logOut() {
+  sessionStorage.removeItem(NAMESPACE_KEY);
   localStorage.removeItem(ROLE_KEY);
   localStorage.removeItem(TOKEN_KEY);
   session.dispatchEvent(new Event("logout"));
@@ -133,7 +152,7 @@ async function send(method, route, query, options) {
   const token = route === "login" ? null : localStorage.getItem(TOKEN_KEY);
   const headers = new Headers(options.headers);
   if (token !== null) headers.set("Authorization", `Bearer ${token}`);
-  const url = `../v1/${protectPath(route, queryString(query))}`;
+  const url = `..${namespace() && `/ns/${namespace()}`}/v1/${protectPath(route, queryString(query))}`;
   const response = await fetch(url, { ...options, method, headers, cache: "no-store" }).catch((error) => {
     throw new ApiError(
       0,

@@ -87,11 +87,11 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
     def __init__(
         self, urls: str | Sequence[str] | None = None, token: str | None = None, *, data_dir: StrPath | None = None,
         retry_for: float = 30.0, ssl_context: ssl.SSLContext | None = None, middleware: Sequence[Middleware] = (),
-        codec: Codec | None = None,
+        codec: Codec | None = None, namespace: str | None = None,
     ) -> None:
         self.blocking = Client(
             urls, token, data_dir=data_dir, retry_for=retry_for, ssl_context=ssl_context, middleware=middleware,
-            codec=codec,
+            codec=codec, namespace=namespace,
         )
 
     async def __aenter__(self) -> AsyncClient:

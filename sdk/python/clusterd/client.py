@@ -24,6 +24,7 @@ from .files import PART_BYTES, File
 from .local import default_directory, has_address, read_line
 from .logs import log
 from .middleware import Middleware, checked
+from .namespaces import choose_namespace
 from .targets import Instance, Key, Signal
 from .transport import Transport
 
@@ -32,12 +33,12 @@ __all__ = ["PART_BYTES", "Client", "Entry", "File", "Instance", "Key", "Signal",
 
 def _find_cluster(
     urls: str | Sequence[str] | None, token: str | None, data_dir: Path | None, retry_for: float,
-    ssl_context: ssl.SSLContext | None,
+    ssl_context: ssl.SSLContext | None, namespace: str | None,
 ) -> Transport:
     environment = {} if data_dir else dict(os.environ)
-    cluster = ""
+    cluster = saved_namespace = ""
     if not urls and (name := environment.get("CLUSTERD_CONTEXT")):
-        urls, saved_token, trusted, cluster = read_context(name)
+        urls, saved_token, trusted, cluster, saved_namespace = read_context(name)
         token, ssl_context = token or saved_token, ssl_context or trusted
         for variable in filter(environment.get, ("CLUSTERD_URL", "CLUSTERD_TOKEN")):
             log.warning("ignoring %s, because the context %s applies", variable, name)
@@ -58,7 +59,9 @@ def _find_cluster(
         urls = urls or read_line(directory / "http-endpoint")
         token = token or read_line(directory / "token")
     addresses = [url.strip() for url in (urls.split(",") if isinstance(urls, str) else urls) if url.strip()]
-    return Transport(addresses, token.strip(), retry_for, ssl_context, local, cluster)
+    chosen = choose_namespace(namespace)
+    namespace = saved_namespace if chosen is None else chosen
+    return Transport(addresses, token.strip(), retry_for, ssl_context, local, cluster, namespace)
 
 
 class Client(Starts, Instances, Applications, Groups, Jobs, Coordination, Extensions):
@@ -83,16 +86,18 @@ class Client(Starts, Instances, Applications, Groups, Jobs, Coordination, Extens
         ssl_context: For HTTPS with your own certificate authority.
         middleware: Runs around every call that starts a workflow, or sends a signal or a request.
         codec: Encrypts all values, also those of a Worker with this client: `clusterd.encryption.Encryption(key)`.
+        namespace: Holds all names of this client, and of a Worker with it. Default: that of a confined token,
+            CLUSTERD_NAMESPACE, the nearest file .clusterd-namespace, or the context's.
     """
 
     def __init__(
         self, urls: str | Sequence[str] | None = None, token: str | None = None, *, data_dir: StrPath | None = None,
         retry_for: float = 30.0, ssl_context: ssl.SSLContext | None = None, middleware: Sequence[Middleware] = (),
-        codec: Codec | None = None,
+        codec: Codec | None = None, namespace: str | None = None,
     ) -> None:
         self._middleware, self._codec = checked(middleware), codec
         directory = Path(data_dir).absolute() if data_dir else None
-        find = functools.partial(_find_cluster, urls, token, directory, retry_for, ssl_context)
+        find = functools.partial(_find_cluster, urls, token, directory, retry_for, ssl_context, namespace)
         self._has_address = bool(urls or data_dir)
         self._token = (token or os.environ.get("CLUSTERD_TOKEN") or "").strip()
         try:

@@ -28,8 +28,8 @@ def trust(certificates: str) -> Trust:
     return context
 
 
-def read_context(name: str) -> tuple[str, str, Trust | None, str]:
-    """Returns the URLs, the token, the certificates to trust instead of the system's, and the cluster's id."""
+def read_context(name: str) -> tuple[str, str, Trust | None, str, str]:
+    """Returns the URLs, the token, the certificates to trust, the cluster's id and the namespace."""
     if not re.fullmatch(r"\w[\w.-]*", name, re.ASCII):
         raise Error(f"CLUSTERD_CONTEXT is not the name of a context: {name!r}")
     base = os.environ.get("XDG_CONFIG_HOME", "")
@@ -41,4 +41,4 @@ def read_context(name: str) -> tuple[str, str, Trust | None, str]:
         raise Error(f"cannot read the context {name}: {error}; see `clusterctl context list`") from error
     if not (saved.get("url") and saved.get("token")):
         raise Error(f"the context {name} has no URL; use `clusterctl machine add --https` or `context set --url`")
-    return saved["url"], saved["token"], trusted, saved.get("cluster_id", "")
+    return saved["url"], saved["token"], trusted, saved.get("cluster_id", ""), saved.get("namespace", "")

@@ -14,7 +14,7 @@ from .connection import READ_BYTES, Response, request_head
 from .json_text import parse_json
 from .loop import in_workflow, nondeterminism
 from .threads import in_thread, notify
-from .transport import FAILURES, Node, Outage, Transport, protect_path, refusal, with_query
+from .transport import FAILURES, Node, Outage, Transport, refusal, with_query
 
 T = TypeVar("T")
 
@@ -136,7 +136,7 @@ class _Connection:
     async def get(self, transport: Transport, node: Node, target: str) -> Response:
         host, context = node.locate()
         headers = {**transport.common_headers(), "Connection": "close"}
-        head = request_head("GET", host, node.prefix + protect_path(target), None, headers)
+        head = request_head("GET", host, transport.target(node, target), None, headers)
         parts = urllib.parse.urlsplit(f"//{host}")
         opening = asyncio.open_connection(parts.hostname, parts.port or (443 if context else 80), ssl=context)
         self._reader, writer = await _within(transport.connect_seconds, opening)

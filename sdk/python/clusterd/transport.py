@@ -320,14 +320,16 @@ class Transport:
     """
 
     is_simulated = False
+    namespace = ""
 
     def __init__(
         self, urls: Sequence[str], token: str, retry_for: float, context: ssl.SSLContext | None,
-        directory: Path | None = None, cluster: str = "",
+        directory: Path | None = None, cluster: str = "", namespace: str = "",
     ) -> None:
         if not urls:
             raise ValueError("at least one URL is required")
         self.token, self.retry_for, self._context, self._cluster = token, retry_for, context, cluster
+        self.namespace = namespace
         self._nodes = [Node(url, context, directory) for url in urls]
         self.node = self._nodes[0]
         self.leader: Node | None = None  # The node that led at the last check, unless it has failed since.
@@ -342,7 +344,12 @@ class Transport:
         if self._context is not None and not isinstance(self._context, Trust):
             raise TypeError("a client with an ssl_context cannot be pickled; create the client in the other process")
         urls = [node.url for node in self._nodes]
-        return Transport, (urls, self.token, self.retry_for, self._context, self.node.directory, self._cluster)
+        directory = self.node.directory
+        return Transport, (urls, self.token, self.retry_for, self._context, directory, self._cluster, self.namespace)
+
+    def target(self, node: Node, path: str) -> str:
+        """Returns the path to send. A node that knows no namespaces has no such route, so it cannot use `default`."""
+        return node.prefix + (f"/ns/{self.namespace}" if self.namespace else "") + protect_path(path)
 
     def introduce(self, definition: Any) -> None:
         """Precedes the start of this function. A simulation needs it, because no worker has declared it there."""
@@ -499,7 +506,7 @@ class Transport:
         exchange = Exchange(node, min(timeout, self.connect_seconds, max(share, 0.001)))
         try:
             all_headers = {**self.common_headers(), **(headers or {})}
-            target = node.prefix + protect_path(path)
+            target = self.target(node, path)
             response = exchange.response = exchange.connection.request(method, target, body, all_headers, timeout, end)
             node.is_scheme_known = True
             if response.status != 200 and not any_status:

@@ -65,6 +65,11 @@ export interface ClientOptions {
   token?: string;
   /** The data directory of a local node. The default is CLUSTERD_DATA_DIR, then ./clusterd-data, then that of the system service. */
   dataDir?: string;
+  /**
+   * Holds all names of this client, and of a Worker with it. The default is that of a confined token,
+   * CLUSTERD_NAMESPACE, the nearest file .clusterd-namespace, or the context's.
+   */
+  namespace?: string;
   /** How long to retry while no node is available, before throwing UnavailableError. The default is 30 s. */
   retryForMs?: number;
   /** Options for HTTPS, such as `ca`. */

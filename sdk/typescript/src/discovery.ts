@@ -1,13 +1,13 @@
 // Finds a client's cluster: from its options, a context that `clusterctl` has saved, the environment, or a local node.
-import { readFileSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { homedir } from "node:os";
-import { isAbsolute, join, resolve } from "node:path";
+import { dirname, isAbsolute, join, resolve } from "node:path";
 import { ClusterdError } from "./errors.js";
 import { defaultDirectory, hasAddress, readLine } from "./local.js";
 import type { Cluster } from "./transport.js";
 
 /** `ca` has the certificates to trust, if they are not the system's. */
-function readContext(name: string): { url: string; token: string; ca?: string; id?: string } {
+function readContext(name: string): { url: string; token: string; ca?: string; id?: string; namespace?: string } {
   if (!/^\w[\w.-]*$/.test(name)) throw new ClusterdError(`CLUSTERD_CONTEXT is not the name of a context: '${name}'`);
   const base = process.env.XDG_CONFIG_HOME ?? "";
   const path = join(isAbsolute(base) ? base : join(homedir(), ".config"), "clusterd/contexts", `${name}.json`);
@@ -22,11 +22,39 @@ function readContext(name: string): { url: string; token: string; ca?: string; i
     throw new ClusterdError(
       `the context ${name} has no URL; use \`clusterctl machine add --https\` or \`context set --url\``,
     );
-  return { url: saved.url, token: saved.token, ca: saved.ca || undefined, id: saved.cluster_id };
+  const { url, token, namespace } = saved;
+  return { url, token, ca: saved.ca || undefined, id: saved.cluster_id, namespace };
+}
+
+function checkNamespace(name: string, source: string): string {
+  if (/^[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?$/.test(name)) return name;
+  throw new ClusterdError(
+    `${source}: '${name}' is not a valid namespace; use 1 to 32 lower-case letters, digits and hyphens`,
+  );
+}
+
+function isOwnFile(path: string): boolean {
+  try {
+    const status = statSync(path);
+    return status.isFile() && status.uid === (process.geteuid?.() ?? status.uid);
+  } catch {
+    return false;
+  }
+}
+
+/** Returns `given`, CLUSTERD_NAMESPACE, or the line of the user's own file in the nearest directory that has one. */
+function chooseNamespace(given: string | undefined): string | undefined {
+  if (given !== undefined) return given && checkNamespace(given, "namespace");
+  if (process.env.CLUSTERD_NAMESPACE) return checkNamespace(process.env.CLUSTERD_NAMESPACE, "CLUSTERD_NAMESPACE");
+  for (let directory = process.cwd(); ; directory = dirname(directory)) {
+    const path = join(directory, ".clusterd-namespace");
+    if (isOwnFile(path)) return checkNamespace(readFileSync(path, "utf8").trimEnd(), path);
+    if (directory === dirname(directory)) return undefined;
+  }
 }
 
 export function findCluster(
-  options: { urls?: string | string[]; token?: string; dataDir?: string },
+  options: { urls?: string | string[]; token?: string; dataDir?: string; namespace?: string },
   warnOnce: (warning: string) => void,
 ): Cluster {
   const environment = options.dataDir ? {} : process.env;
@@ -51,7 +79,8 @@ export function findCluster(
     token ||= readLine(directory, "token");
   }
   const addresses = (typeof urls === "string" ? urls.split(",") : urls).map((url) => url.trim()).filter(Boolean);
-  return { urls: addresses, token: token.trim(), directory: local, ca: saved?.ca, id: saved?.id };
+  const namespace = chooseNamespace(options.namespace) ?? saved?.namespace;
+  return { urls: addresses, token: token.trim(), directory: local, ca: saved?.ca, id: saved?.id, namespace };
 }
 
 /** The program's token may be one of the test node, or one of the real cluster. Only the node can tell. */

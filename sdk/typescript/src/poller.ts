@@ -408,7 +408,7 @@ export class Poller {
     const heartbeats = isDebugged() ? [...this.#held.keys(), ...calls.map(({ call }) => call)] : undefined;
     this.#responded = pinned;
     const poll = {
-      url: `${pinned.node.url.href.replace(/\/$/, "")}/v1/workers/poll`,
+      url: `${pinned.node.url.href.replace(/\/$/, "")}${this.#transport.namespacePath}/v1/workers/poll`,
       options: this.#transport.portableOptions(pinned.headers),
       // Without any held call, the node repeats the calls that it sends to the watchdog.
       body: JSON.stringify({ ...this.#introduction(), concurrency: 0, wait: "0ms", held: [], heartbeats }),

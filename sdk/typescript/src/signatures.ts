@@ -37,7 +37,7 @@ export const SIGNATURES = {
     crashTest: [4, ...SIMULATION, "reset", "observe", "check", "cancel", "ends", "only", "scenario"],
   },
   new: {
-    Client: [1, "urls", "token", "dataDir", "retryForMs", "tls", "middleware", "codec"],
+    Client: [1, "urls", "token", "dataDir", "retryForMs", "tls", "middleware", "codec", "namespace"],
     Worker: [1, "client", "concurrency", "cache", "middleware", "maxCalls", "maxMemory", "exitWhenStuck"],
     TestCluster: [2, ...SIMULATION, "replay"], Database: 1, Outbox: [2, "codec", "middleware"],
     ClusterdError: [2, "cause"], NonRetryableError: [2, "cause", "details"], CrashTestError: [2, "cause"],

@@ -63,6 +63,7 @@ export interface Cluster {
   directory?: string; // The data directory in which each new connection looks up the address.
   ca?: string; // The certificates to trust, unless the options name others.
   id?: string; // Nodes of other clusters refuse the requests.
+  namespace?: string;
 }
 
 export interface Node {
@@ -197,6 +198,8 @@ function failureOf(error: NodeJS.ErrnoException): Error {
 
 /** Requests go to one node until it fails, its monitor finds that it cannot serve, or another is found to lead. */
 export class Transport {
+  /** It precedes each path. A node that knows no namespaces has no such route, so it cannot use `default`. */
+  namespacePath = "";
   leader?: Node; // The node that led at the last check, unless it has failed since.
   coder!: Coder; // The client sets it.
   waits!: Waits; // Likewise.
@@ -248,7 +251,7 @@ export class Transport {
   #connect(): Node {
     const test = this.#test;
     if (test?.serve) throw new ClusterdError(UNSUPPORTED_IN_TEST);
-    const { urls, token, directory, ca, id, fallbackToken } = this.#find(test?.dataDir);
+    const { urls, token, directory, ca, id, fallbackToken, namespace } = this.#find(test?.dataDir);
     this.close();
     [this.#surroundings, this.leader] = [test, undefined];
     if (ca) this.#tls = { ...this.#tls, ca: this.#tls.ca ?? ca };
@@ -257,6 +260,7 @@ export class Transport {
     if (urls.length > 1) for (const node of this.#nodes) node.monitor = new Monitor(this, node, this.#copy(node));
     this.#headers = { authorization: `Bearer ${token}`, ...(id && { "clusterd-cluster": id }) };
     this.#directory = directory;
+    this.namespacePath = namespace ? `/ns/${namespace}` : "";
     this.#fallbackToken = fallbackToken;
     return (this.#node = this.#nodes[0]);
   }
@@ -421,7 +425,7 @@ export class Transport {
       const { connections, monitor } = node;
       const { method, body, isProbe } = request;
       const headers = Object.assign({}, this.#headers, request.headers);
-      const message = { method, path: node.prefix + protectPath(request.path), headers, body };
+      const message = { method, path: node.prefix + this.namespacePath + protectPath(request.path), headers, body };
       // Other runtimes than Node.js may repeat a request that fails on a reused connection.
       if (request.isOnce && (process.versions.deno || process.versions.bun)) connections.closeIdle();
       if (directory && !connections.hasIdle)

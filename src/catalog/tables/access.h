@@ -15,7 +15,8 @@
 	NEXT(struct slice, envelope, bytes) \
 	NEXT(struct slice, workflows, filled) /* this and `keys` are its scope */ \
 	NEXT(struct slice, keys, filled) \
-	NEXT(struct slice, unix_user, filled)
+	NEXT(struct slice, unix_user, filled) \
+	NEXT(struct slice, namespace, filled)
 struct catalog_token { ROW_MEMBERS(TOKEN_COLUMNS) };
 /* clang-format on */
 

@@ -46,8 +46,13 @@ int catalog_queue_concurrency(struct catalog *catalog, struct slice queue, uint3
 {
 	uint32_t found = 0;
 	int result = try_nearest(catalog, &(struct slice){queue.data, queue.size}, false, &found);
+	struct slice whole = queue;
 	for (bool more = result >= 0; more && found == 0; more = result == 1)
 		result = try_nearest(catalog, &queue, true, &found);
+	/* A pattern that ends within the prefix is one of `default`. */
+	if (found != 0 && queue.size < name_prefix(whole).size &&
+	    (result = catalog_text_is_in(catalog, SLICE(""), whole)) == 0)
+		found = 0;
 	*ret_concurrency = found != 0 ? found : 1;
 	return result < 0 ? result : 0;
 }

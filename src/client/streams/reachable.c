@@ -91,6 +91,7 @@ static bool ask_other(const struct clusterd_client *client, const char *address,
                       struct reachable *ret_reachable)
 {
 	struct clusterd_client_options options = CLUSTERD_CLIENT_OPTIONS;
+	options.namespace_name = "";
 	struct clusterd_client *other;
 	bool is_elsewhere;
 	options.addresses = address;

@@ -40,6 +40,8 @@ bool dispatch_site_suits(const struct place_site *site, const struct definition 
 		return false;
 	if (isolation_is_required(isolation) && site_has(site, SLICE(TAG_NO_ISOLATION)))
 		return false;
+	if (isolation->is_of_person && site != NULL && !site_has(site, SLICE(TAG_PEOPLE ANY_PERSON)))
+		return false;
 	return dispatch_site_matches(site, process);
 }
 

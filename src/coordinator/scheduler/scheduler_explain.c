@@ -287,7 +287,7 @@ static void write_reason(struct buffer *out, const struct group *group, const st
 				out, "avoided: too little disk space for the inputs, or the last attempt failed there");
 		break;
 	case REASON_OTHER_USER:
-		buffer_format(out, "user: cannot run a job as %.*s", SLICE_ARGS(job->settings->owner));
+		buffer_format(out, "user: cannot run a job as %.*s", SLICE_ARGS(job_person(job->settings)));
 		break;
 	case REASON_NOT_LISTED:
 		buffer_append_string(out, "not among the nodes that the job names");

@@ -7,13 +7,13 @@
 void person_attach(struct scheduler *scheduler, struct job *job, const struct job_settings *settings)
 {
 	struct person *person;
-	if (job->person != NULL || settings->owner.size == 0)
+	if (job->person != NULL || job_person(settings).size == 0)
 		return;
-	HASH_FIND(hh, scheduler->people, settings->owner.data, settings->owner.size, person);
+	HASH_FIND(hh, scheduler->people, job_person(settings).data, job_person(settings).size, person);
 	if (person == NULL) {
 		person = mem_zero(sizeof *person);
-		person->name = mem_copy(settings->owner.data, settings->owner.size);
-		HASH_ADD_KEYPTR(hh, scheduler->people, person->name, settings->owner.size, person);
+		person->name = mem_copy(job_person(settings).data, job_person(settings).size);
+		HASH_ADD_KEYPTR(hh, scheduler->people, person->name, job_person(settings).size, person);
 	}
 	person->jobs++;
 	job->person = person;

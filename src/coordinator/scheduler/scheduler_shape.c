@@ -106,7 +106,7 @@ static bool needs_inbound(const struct job_settings *settings)
 static void class_key(const struct job_settings *settings, struct buffer *out)
 {
 	key_add(out, settings->datacenter);
-	key_add(out, settings->owner);
+	key_add(out, job_person(settings));
 	buffer_append_char(out, settings->is_confined ? 'c' : '-');
 	buffer_append_char(out, needs_inbound(settings) ? 'i' : '-');
 	buffer_append_u32(out, settings->on_count);
@@ -136,7 +136,7 @@ static struct class *class_hold(struct scheduler *scheduler, const struct job_se
 		class->avoided = (struct slice){class->key.data + key.size - avoided.size, avoided.size};
 		class->number = ++scheduler->class_number;
 		class->datacenter = copy(settings->datacenter);
-		class->owner = copy(settings->owner);
+		class->owner = copy(job_person(settings));
 		class->is_confined = settings->is_confined;
 		class->needs_inbound = needs_inbound(settings);
 		class->on_count = settings->on_count;

@@ -7,6 +7,7 @@
 #include "coordinator/state/keys/internal.h"
 #include "coordinator/state/topics/internal.h"
 
+#include "coordinator/state/cluster/namespaces.h"
 #include "coordinator/state/instances/control.h"
 #include "coordinator/state/cluster/access.h"
 #include "coordinator/state/cluster/former_nodes.h"
@@ -131,6 +132,10 @@ static int execute_configuration(struct machine *machine, const Log__Entry *comm
 		return apply_queue_limit(machine, command, ret_answer);
 	case COMMAND_PROBLEMS:
 		return apply_problems(machine, command, ret_answer);
+	case COMMAND_PURGE:
+		return apply_purge(machine, ret_answer);
+	case COMMAND_DELETE_NAMESPACE:
+		return apply_delete_namespace(machine, command, ret_answer);
 	case COMMAND_REGISTER:
 		if (command->register_->project != NULL)
 			return apply_project(machine, command, ret_answer);
@@ -201,13 +206,12 @@ int command_execute(struct machine *machine, const Log__Entry *command, struct a
 	case COMMAND_FORK:
 	case COMMAND_PAUSE_PROCESS:
 		return execute_operation(machine, command, ret_answer, error);
-	case COMMAND_PURGE:
-		code = apply_purge(machine, ret_answer);
-		break;
 	case COMMAND_SIGNAL:
 		return apply_signal_or_warn(machine, command, ret_answer, error);
 	case COMMAND_QUEUE_LIMIT:
 	case COMMAND_PROBLEMS:
+	case COMMAND_PURGE:
+	case COMMAND_DELETE_NAMESPACE:
 	case COMMAND_REGISTER:
 	case COMMAND_SET_SETTING:
 		code = execute_configuration(machine, command, ret_answer);

@@ -29,6 +29,12 @@ static void files_print(const Log__Entry *command, struct buffer *out)
 		append_field(out, "path", to_slice(command->register_->files[i]->path));
 		buffer_append_char(out, ',');
 		append_field(out, "text", to_slice(command->register_->files[i]->text));
+		if (i == 0 && command->prefix.len != 0) { /* The namespace thus reaches every node with the unit. */
+			buffer_append_char(out, ',');
+			append_field(out, "prefix", to_slice(command->prefix));
+			buffer_append_char(out, ',');
+			append_field(out, "person", to_slice(command->person));
+		}
 		buffer_append_char(out, '}');
 	}
 	buffer_append_char(out, ']');
@@ -120,7 +126,8 @@ int register_command(struct machine *machine, const Log__Entry *command, bool dr
 	struct attachment *attachments = mem_array(attachment_count, sizeof *attachments);
 	for (size_t i = 0; i < file_count; i++)
 		files[i] = (struct source_file){to_slice(command->register_->files[i]->path),
-		                                to_slice(command->register_->files[i]->text)};
+		                                to_slice(command->register_->files[i]->text), to_slice(command->prefix),
+		                                to_slice(command->person)};
 	for (size_t i = 0; i < attachment_count; i++)
 		attachments[i] = (struct attachment){to_slice(command->register_->attachments[i]->path),
 		                                     to_slice(command->register_->attachments[i]->hash),
@@ -245,6 +252,8 @@ static int unit_loaded(void *context, const struct catalog_unit *unit)
 	for (size_t i = 0; json_next(&rows, &key, &row); i++) {
 		files[i].path.data = member_text(&arena, row, "path", &files[i].path.size);
 		files[i].text.data = member_text(&arena, row, "text", &files[i].text.size);
+		files[i].prefix.data = member_text(&arena, row, "prefix", &files[i].prefix.size);
+		files[i].person.data = member_text(&arena, row, "person", &files[i].person.size);
 	}
 	json_iterate(&rows, attachments_json);
 	for (size_t i = 0; json_next(&rows, &key, &row); i++) {

@@ -4,6 +4,7 @@
 #include "catalog/tables/held.h"
 #include "catalog/tables/retention.h"
 #include "coordinator/state/cluster/internal.h"
+#include "coordinator/state/cluster/namespaces.h"
 #include "coordinator/state/cluster/problems.h"
 #include "coordinator/state/functions/code_hooks.h"
 #include "coordinator/state/instances/internal.h"
@@ -527,7 +528,9 @@ static int execute(struct machine *machine, const Log__Entry *command, struct an
 		return error_set(error, known, "the catalog cannot be read: %s", catalog_error(machine->catalog));
 	if (known == 1)
 		return 0;
-	int code = (command->n_parts > 0 ? parts_execute : command_execute)(machine, command, ret_answer, error);
+	__typeof__(&command_execute) apply = command->n_parts > 0 ? parts_execute : command_execute;
+	int code = command->prefix.len != 0 ? apply_in_namespace(machine, command, apply, ret_answer, error)
+	                                    : apply(machine, command, ret_answer, error);
 	if (code == 0 && ((code = idempotency_record(machine, command, ret_answer)) != 0 ||
 	                  (code = audit_record(machine, command, ret_answer)) != 0))
 		return error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));

@@ -132,6 +132,7 @@ static int replace_token(struct machine *machine, const Log__Part *part)
 	int code = run(machine, part, "token revoke", command);
 	command.token->role = BYTES("app");
 	command.token->workflows = part->scope;
+	command.token->namespace_name = to_bytes(name_namespace(to_slice(part->scope)));
 	command.token->identity = (ProtobufCBinaryData){IDENTITY_SIZE, part->value.data};
 	command.token->envelope = (ProtobufCBinaryData){part->value.len - IDENTITY_SIZE,
 	                                                part->value.data + IDENTITY_SIZE};

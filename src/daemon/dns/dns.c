@@ -353,11 +353,13 @@ static void on_timer(void *context)
 	}
 }
 
-static struct service_entry *find_service(struct dns *dns, struct slice label)
+static struct service_entry *find_service(struct dns *dns, const struct dns_name *name)
 {
 	struct service_entry *service;
-	char *job = mem_format("%.*s", SLICE_ARGS(label));
-	for (char *at = job; (at = strchr(at, '-')) != NULL;)
+	bool has_prefix = name->namespace.size != 0 && !slice_is(name->namespace, NAMESPACE_DEFAULT);
+	char *job = has_prefix ? mem_format("%.*s~%.*s", SLICE_ARGS(name->namespace), SLICE_ARGS(name->job))
+	                       : mem_format("%.*s", SLICE_ARGS(name->job));
+	for (char *at = job + strlen(job) - name->job.size; (at = strchr(at, '-')) != NULL;)
 		*at = '_';
 	HASH_FIND_STR(dns->services, job, service);
 	if (service != NULL) {
@@ -380,7 +382,7 @@ static void on_query(void *context, struct dns_query *query, const char *text, i
 		dns_query_reply(query, name.kind == DNS_NAME_UNKNOWN ? DNS_STATUS_NO_SUCH_NAME : DNS_STATUS_OK);
 		return;
 	}
-	struct service_entry *service = find_service(dns, name.job);
+	struct service_entry *service = find_service(dns, &name);
 	struct waiter *waiter = mem_zero(sizeof *waiter);
 	*waiter = (struct waiter){query, name, type, loop_now(dns->loop), service->waiters};
 	service->waiters = waiter;

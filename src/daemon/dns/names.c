@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define LABELS_MAX 4
+#define LABELS_MAX 5
 
 static bool parse_address(struct slice label, struct address *ret_address)
 {
@@ -53,6 +53,11 @@ struct dns_name dns_name_parse(const char *text)
 	else if (count == 2 && is_address && parse_address(labels[0], &name.address))
 		name.kind = DNS_NAME_ADDRESS;
 	if (count < 2 || !is_service)
+		return name;
+	bool has_namespace = count > 2 && !slice_is(labels[count - 3], "_tcp") && !slice_is(labels[count - 3], "_udp");
+	if (has_namespace)
+		name.namespace = labels[count-- - 2];
+	if (count == LABELS_MAX)
 		return name;
 	name.job = labels[count - 2];
 	bool has_protocol = count > 2 && (slice_is(labels[count - 3], "_tcp") || slice_is(labels[count - 3], "_udp"));

@@ -23,8 +23,9 @@ struct dns_name {
 		DNS_NAME_PROTOCOL, /* _tcp.JOB.service: no records either */
 		DNS_NAME_PORT,
 	} kind;
-	struct slice job;  /* from DNS_NAME_JOB on; points into the text */
-	struct slice port; /* DNS_NAME_PORT; likewise */
+	struct slice job;       /* from DNS_NAME_JOB on; points into the text */
+	struct slice namespace; /* likewise, in JOB.NAMESPACE.service; otherwise it is empty */
+	struct slice port;      /* DNS_NAME_PORT; likewise */
 	struct address address;
 };
 

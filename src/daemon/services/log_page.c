@@ -5,6 +5,7 @@
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/utf8.h"
+#include "records/namespace.h"
 
 #include <inttypes.h>
 #include <limits.h>
@@ -122,7 +123,7 @@ static void write_item(const struct log_page *page, const struct source *source,
 	json_begin_object(json, NULL);
 	json_write_uint(json, "log", source->entry.id);
 	json_write_uint(json, "ref", source->entry.ref);
-	json_write_string(json, "process", source->entry.process);
+	json_write_slice(json, "process", name_short(slice_of(source->entry.process)));
 	json_write_uint(json, "attempt", source->entry.attempt);
 	json_write_string(json, "node", page->node_name);
 	json_write_uint(json, "time_ms", source->entry.id / 1000);

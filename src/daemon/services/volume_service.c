@@ -38,6 +38,7 @@
 #define UPLOAD_KEPT_SECONDS (7 * 24 * 3600) /* if no task has asked for it */
 
 struct volume_transfer {
+	char namespace[NAMESPACE_MAX + 1]; /* Only a request of the same one continues it. */
 	uint64_t id;
 	struct volume_archive *archive; /* NULL: this slot is free */
 	int hold;                       /* of an export that no task may disturb; otherwise -1 */
@@ -83,9 +84,9 @@ struct errand {
 	int hold; /* as in struct volume_transfer */
 	char *temporary;
 	uint32_t action;
+	char namespace[NAMESPACE_MAX + 1];
 	bool by_writer;
-	bool live;
-	bool in_use;
+	bool live, in_use;
 	char import[VOLUME_IMPORT_SIZE_MAX + 1];
 	bool sync;
 	char *part; /* a path in the volume, about which the client asks, or the copy to put back */
@@ -118,10 +119,11 @@ static int measure(struct errand *errand)
 	return code;
 }
 
-/* Its `path` is the name of the job. */
 static int list(struct errand *errand)
 {
-	volumes_list(errand->service->directory, &(struct volume_lists){.job = errand->path, .all = &errand->data});
+	struct volume_lists lists = {.job = errand->path, .all = &errand->data};
+	lists.namespace = errand->namespace[0] != '\0' ? errand->namespace : NULL;
+	volumes_list(errand->service->directory, &lists);
 	return 0;
 }
 
@@ -239,6 +241,7 @@ static int open_transfer(struct errand *errand, struct volume_transfer *transfer
 	*transfer = (struct volume_transfer){.id = errand->transfer, .hold = errand->hold, .used = errand->now};
 	buffer_format(&errand->data, "{\"transfer\":%" PRIu64 "}", transfer->id);
 	transfer->by_writer = errand->by_writer;
+	memcpy(transfer->namespace, errand->namespace, sizeof errand->namespace);
 	if (errand->action == ACTION(UPLOAD))
 		return volume_archive_upload(errand->path, errand->temporary, errand->import, errand->sync,
 		                             &transfer->archive, &errand->error);
@@ -280,7 +283,7 @@ static int continue_transfer(struct errand *errand)
 	for (size_t i = 0; i < TRANSFERS_MAX; i++) {
 		struct volume_transfer *transfer = &errand->service->transfers[i];
 		if (transfer->archive == NULL || transfer->id != errand->transfer ||
-		    transfer->by_writer != errand->by_writer)
+		    transfer->by_writer != errand->by_writer || strcmp(transfer->namespace, errand->namespace) != 0)
 			continue;
 		int code = volume_archive_step(transfer->archive, errand->offset, &errand->data, &errand->error);
 		errand->continues = code == 0 && errand->data.size != 0;
@@ -595,6 +598,7 @@ int volume_service_request(struct volume_service *service, const char *kept, uin
 		return ERR_BUSY;
 	struct errand *errand = errand_create(service);
 	errand->answers = true;
+	snprintf(errand->namespace, sizeof errand->namespace, "%s", request->namespace_name);
 	errand->user = pool_user_of(request->caller);
 	errand->connection = connection;
 	errand->stream = stream;
@@ -627,9 +631,9 @@ int volume_service_request(struct volume_service *service, const char *kept, uin
 void volume_service_list(const struct volume_service *service, struct buffer *inherited, struct buffer *used,
                          struct buffer *all)
 {
+	const struct volume_lists lists = {"", NULL, NULL, service->member, inherited, used, NULL};
 	if (inherited != NULL)
-		volumes_list(service->directory,
-		             &(struct volume_lists){"", NULL, NULL, service->member, inherited, used});
+		volumes_list(service->directory, &lists);
 	buffer_append_slice(all, allocations_volume_list(service->allocations));
 }
 

@@ -21,8 +21,7 @@
 struct source {
 	atomic_uint users;
 	char *catalog_path;
-	struct query_reader *queries[ALL_THREADS]; /* each of its thread; opened by its first one */
-	struct query_reader *public_queries[ALL_THREADS]; /* These see only the public columns. */
+	struct query_reader *queries[ALL_THREADS][VIEW_KINDS]; /* each of its thread; opened by its first one */
 	pthread_mutex_t lock; /* for the next two */
 	struct shared_pool running;
 	TAILQ_HEAD(, reader_job) queue; /* the queries that no thread has yet */
@@ -58,8 +57,7 @@ struct reader_job {
 	char *sql;
 	char **parameters;
 	char *parameter_types;
-	bool is_public;
-	char *person;
+	struct query_viewer viewer;
 	size_t parameter_count;
 	uint32_t row_limit;
 	msec time_limit;
@@ -82,8 +80,8 @@ static void source_leave(struct source *source)
 	if (atomic_fetch_sub(&source->users, 1) != 1)
 		return;
 	for (size_t i = 0; i < ALL_THREADS; i++) {
-		query_reader_close(source->queries[i]);
-		query_reader_close(source->public_queries[i]);
+		for (size_t kind = 0; kind < VIEW_KINDS; kind++)
+			query_reader_close(source->queries[i][kind]);
 	}
 	pthread_mutex_destroy(&source->lock);
 	mem_free(source->catalog_path);
@@ -135,7 +133,6 @@ static void job_destroy(struct reader_job *job)
 		mem_free(job->parameters[i]);
 	mem_free(job->parameters);
 	mem_free(job->parameter_types);
-	mem_free(job->person);
 	mem_free(job->sql);
 	mem_free(job->copy_path);
 	catalog_view_close(job->view);
@@ -234,14 +231,12 @@ static void turn_run(struct job *base)
 	if (turn->query == NULL && (turn->query = next_query(turn->source)) == NULL)
 		return;
 	struct reader_job *job = turn->query;
-	struct query_reader **queries = job->is_public ? &job->source->public_queries[turn->thread]
-	                                               : &job->source->queries[turn->thread];
+	struct query_reader **queries = &job->source->queries[turn->thread][query_viewer_kind(&job->viewer)];
 	struct error *error = &job->answer.error;
 	if (is_wanted(job) && *queries == NULL)
-		job->answer.code = job->is_public ? query_reader_open_public(job->source->catalog_path, queries, error)
-		                                  : query_reader_open(job->source->catalog_path, queries, error);
+		job->answer.code = query_reader_open_for(job->source->catalog_path, &job->viewer, queries, error);
 	if (job->answer.code == 0) {
-		query_reader_set_person(*queries, job->person);
+		query_reader_set_viewer(*queries, &job->viewer);
 		query_reader_heed(*queries, is_unwanted, job);
 		job->answer.code = query_run_typed(*queries, job->sql, (const char *const *)job->parameters,
 		                                   job->parameter_types, (uint32_t)job->parameter_count, job->row_limit,
@@ -361,8 +356,7 @@ int reader_query(struct reader *reader, uint64_t connection, uint32_t stream, co
 	job->accepted = accepted;
 	job->sql = mem_string(query->sql);
 	job->parameter_types = mem_string(query->parameter_types != NULL ? query->parameter_types : "");
-	job->is_public = query->is_public;
-	job->person = query->person != NULL ? mem_string(query->person) : NULL;
+	job->viewer = query->viewer;
 	job->parameter_count = query->parameter_count;
 	job->parameters = mem_array(query->parameter_count, sizeof *job->parameters);
 	for (size_t i = 0; i < query->parameter_count; i++)

@@ -115,6 +115,7 @@ static int save_snapshot(struct clusterd_client *client, const char *path, struc
 static int download_from(const struct config *config, const char *address, const char *path, struct error *error)
 {
 	struct clusterd_client_options options = CLUSTERD_CLIENT_OPTIONS;
+	options.namespace_name = "";
 	struct clusterd_client *client = NULL;
 	struct clusterd_error failure;
 	char token[SECRET_TOKEN_SIZE + 1];

@@ -7,6 +7,7 @@
 #include "os/log.h"
 #include "wire/connection.h"
 #include "wire/message.h"
+#include "wire/short_names.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -46,6 +47,7 @@ struct client {
 	struct connection *connection;
 	msec since;
 	struct admission admission;
+	char prefix[NAME_PREFIX_SIZE]; /* of its namespace, which responses omit */
 	TAILQ_ENTRY(client) handshake_link;
 	bool undecided; /* over TCP, and not yet known to use TLS or not */
 	bool queued;    /* for its TLS handshake */
@@ -106,6 +108,8 @@ static void respond_now(struct client *client, uint32_t stream, const Clusterd__
                         struct slice payload)
 {
 	struct buffer *out = &client->service->out;
+	struct arena arena = {0};
+	response = response_omit_prefix(&arena, slice_of(client->prefix), response, &payload);
 	buffer_clear(out);
 	if (message_frame(out, FRAME_RESPONSE, stream, &response->base, payload) != 0) {
 		Clusterd__Wire__Response refusal = CLUSTERD__WIRE__RESPONSE__INIT;
@@ -115,6 +119,7 @@ static void respond_now(struct client *client, uint32_t stream, const Clusterd__
 		refusal.error = &error;
 		message_frame(out, FRAME_RESPONSE, stream, &refusal.base, SLICE(""));
 	}
+	arena_finish(&arena);
 	stream_write(client->stream, out->data, out->size);
 }
 
@@ -276,7 +281,11 @@ static void take_frame(struct client *client, const struct frame *frame, struct 
 	const ProtobufCMessage *message = unpack(client, frame, out, &error);
 	if (message == NULL)
 		return;
+	char *chosen = (char *)(uintptr_t)connection_namespace(client->connection);
+	if (frame->type == FRAME_OFFER)
+		((Clusterd__Wire__Offer *)(uintptr_t)message)->namespace_name = chosen;
 	if (frame->type == FRAME_REQUEST) {
+		((Clusterd__Wire__Request *)(uintptr_t)message)->namespace_name = chosen;
 		node_request(service->node, client->id, frame->stream, (const Clusterd__Wire__Request *)message,
 		             frame->payload);
 	} else if (take_worker_frame(client, frame, message, &error) != 0) {
@@ -314,6 +323,14 @@ static bool client_opened(struct client *client, struct buffer *out)
 		error.reason = REASON_WRONG_TOKEN;
 		connection_end(client->connection, &error, 0, out);
 		client_end(client, &error);
+	} else {
+		const struct credential *credential = door == &service->tcp
+		                                              ? node_credential(service->node,
+		                                                                client->admission.identity)
+		                                              : NULL;
+		bool is_confined = credential != NULL && credential->scope.namespace[0] != '\0';
+		namespace_prefix(is_confined ? credential->scope.namespace : connection_namespace(client->connection),
+		                 client->prefix);
 	}
 	return true;
 }

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define OWN_VARIABLES 10
+#define OWN_VARIABLES 11
 #define IDEMPOTENCY_KEY_SIZE 32
 #define DEFAULT_PATH "/usr/local/bin:/usr/bin:/bin"
 
@@ -46,7 +46,9 @@ void command_line_set_variables(struct variables *variables, const struct enviro
 		variables_set(variables, SLICE("PYTHONUNBUFFERED"), SLICE("1"));
 	if (environment->key == NULL)
 		variables_set(variables, SLICE("CLUSTERD_POOL"), SLICE("1"));
-	variables_set(variables, SLICE("CLUSTERD_PROCESS"), environment->process);
+	variables_set(variables, SLICE("CLUSTERD_PROCESS"), name_short(environment->process));
+	if (name_prefix(environment->process).size != 0)
+		variables_set(variables, SLICE(NAMESPACE_VARIABLE), name_namespace(environment->process));
 	variables_set(variables, SLICE("CLUSTERD_NODE"), slice_of(environment->node));
 	for (uint32_t i = 0; i < environment->variable_count; i++)
 		variables_set(variables, environment->variables[i].name, environment->variables[i].value);

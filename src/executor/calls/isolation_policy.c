@@ -146,7 +146,7 @@ static int check_writer(const struct isolation_policy *policy, const struct isol
 		                 "this node cannot isolate work (%s), so it runs only what `admin` has registered; "
 		                 "allow namespaces, or set its option trust-all",
 		                 policy->obstacle);
-	if (settings->image.name.size == 0 && settings->user.size != 0 &&
+	if (settings->image.name.size == 0 && settings->user.size != 0 && !settings->is_of_person &&
 	    !isolation_allows_writer(policy, settings->user))
 		return error_set(error, ERR_DENIED,
 		                 "this node allows the user \"%.*s\" only in what `admin` has registered; see its "
@@ -157,6 +157,20 @@ static int check_writer(const struct isolation_policy *policy, const struct isol
 		                 "this node runs as root, so it allows no %sunless `admin` has registered the job",
 		                 CONFINEMENT_SETTINGS(REFUSAL));
 	return 0;
+}
+
+/* These are the limits of a personal job that a personal token has submitted. */
+static int check_person(const struct isolation_policy *policy, struct slice person, struct error *error)
+{
+	struct arena arena = {0};
+	struct unix_user user;
+	bool is_root = unix_user_find(arena_string(&arena, person), &arena, &user) && user.uid == 0;
+	arena_finish(&arena);
+	if (geteuid() == 0 && !policy->strict && !is_root)
+		return 0;
+	return error_set(
+		error, ERR_DENIED,
+		"a person's step cannot run as root, and needs a node that runs as root without sandbox-strict");
 }
 
 static struct isolation_paths hidden_from(const struct isolation_policy *policy,
@@ -187,6 +201,8 @@ int isolation_choose(const struct isolation_policy *policy, const struct isolati
 		return error_set(error, ERR_DENIED,
 		                 "this node has the option sandbox-strict, which allows no %s`ulimits` or `sysctls`",
 		                 CONFINEMENT_SETTINGS(REFUSAL));
+	if (settings->is_of_person && check_person(policy, settings->user, error) != 0)
+		return ERR_DENIED;
 	if (is_of_writer(policy, settings) && check_writer(policy, settings, error) != 0)
 		return ERR_DENIED;
 	if (!is_sandboxed(policy, settings)) {

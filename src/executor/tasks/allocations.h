@@ -66,6 +66,7 @@ struct task_token {
 	struct slice worker_job; /* The first of these three that is set gives the token its rights. */
 	struct slice keys;
 	enum job_access access;
+	struct slice job; /* It confines the token to its namespace. */
 };
 /* The token of an isolated task becomes valid or invalid. Called from the loop, with the handler's context. */
 typedef void allocations_token_changed(void *context, uint64_t id, const struct task_token *token, bool valid);

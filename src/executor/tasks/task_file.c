@@ -86,7 +86,9 @@ static void set_task_variables(struct variables *variables, const struct allocat
 		variables_set(variables, SLICE("HOME"), slice_of(home));
 	}
 	variables_set_number(variables, "CLUSTERD_JOB", order->job);
-	variables_set(variables, SLICE("CLUSTERD_JOB_NAME"), to_slice(order->job_name));
+	variables_set(variables, SLICE("CLUSTERD_JOB_NAME"), name_short(to_slice(order->job_name)));
+	if (name_prefix(to_slice(order->job_name)).size != 0)
+		variables_set(variables, SLICE(NAMESPACE_VARIABLE), name_namespace(to_slice(order->job_name)));
 	variables_set_number(variables, "CLUSTERD_VERSION", order->version);
 	variables_set_number(variables, "CLUSTERD_ALLOCATION", order->id);
 	variables_set_number(variables, "CLUSTERD_TASK", order->task);
@@ -107,7 +109,7 @@ static void set_task_variables(struct variables *variables, const struct allocat
 	variables_set(variables, SLICE("CLUSTERD_ADDRESS"), task_network_node_address(order, options->address, variables->arena));
 	snprintf(url, sizeof url, "http://127.0.0.1:%u", options->http_port);
 	if (order->keys.len != 0)
-		variables_set(variables, SLICE("CLUSTERD_KEYS"), to_slice(order->keys));
+		variables_set(variables, SLICE("CLUSTERD_KEYS"), name_short(to_slice(order->keys)));
 	if (order->serves || order->keys.len != 0 || (order->access > ACCESS_NONE && options->http_port != 0))
 		variables_set(variables, SLICE("CLUSTERD_URL"), task_network_node_address(order, url, variables->arena));
 	variables_set(variables, SLICE("CLUSTERD_SOCKET"), slice_of(options->socket));

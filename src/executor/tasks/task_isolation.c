@@ -87,7 +87,8 @@ void task_token_announce(const struct task *task, bool valid)
 		allocations->token_changed(allocations->context, task->id,
 		                           &(struct task_token){slice_of(task->token),
 		                                                order->serves ? to_slice(order->job_name) : SLICE(""),
-		                                                to_slice(order->keys), (enum job_access)order->access},
+		                                                to_slice(order->keys), (enum job_access)order->access,
+		                                                to_slice(order->job_name)},
 		                           valid);
 }
 
@@ -170,6 +171,7 @@ struct isolation_settings task_isolation_settings(const Clusterd__Wire__TaskOrde
 	return (struct isolation_settings){
 		.registrar = (enum registrar)order->registrar,
 		.trusted = order->trusted,
+		.is_of_person = namespace_is_personal(name_prefix(to_slice(order->job_name))),
 		.user = to_slice(packed->user),
 		.sandbox = (enum sandbox_setting)packed->sandbox,
 		.read_only = slices_of(packed->read_only, packed->n_read_only, arena),
@@ -298,8 +300,8 @@ static void name_host(const Clusterd__Wire__TaskOrder *order, struct isolation_r
 	request->host_name = to_slice(order->isolation->host_name);
 	if (request->host_name.size != 0)
 		return;
-	snprintf(name, sizeof name, "%.*s-%u", order->job_name.len < 50 ? (int)order->job_name.len : 50,
-	         to_slice(order->job_name).data, order->task);
+	struct slice job = name_short(to_slice(order->job_name));
+	snprintf(name, sizeof name, "%.*s-%u", job.size < 50 ? (int)job.size : 50, job.data, order->task);
 	for (char *at = name; *at != '\0'; at++)
 		*at = isalnum((unsigned char)*at) ? *at : at == name ? 'x' : '-';
 	request->host_name = slice_of(arena_string(arena, slice_of(name)));

@@ -287,6 +287,12 @@ static void visit_directory(const char *root, const char *job, char *name, const
 	*dot = '\0';
 	char *path = volume_path(root, slice_of(job), slice_of(name), task);
 	bool is_volume = volume_name_is_valid(slice_of(name)) && strcmp(path, found) == 0 && volume_exists(path);
+	char text_of_prefix[NAME_PREFIX_SIZE];
+	struct slice prefix = namespace_prefix(lists->namespace != NULL ? lists->namespace : "", text_of_prefix);
+	if (lists->namespace != NULL)
+		is_volume = is_volume &&
+		            slice_equal(prefix,
+		                        name_prefix(slice_of(strcmp(job, SHARED_VOLUME_JOB) == 0 ? name : job)));
 	struct volume_record record;
 	if (is_volume)
 		volume_record_read(path, &record);
@@ -294,8 +300,8 @@ static void visit_directory(const char *root, const char *job, char *name, const
 		const struct volume_stamp stamp = durable_stamp_of(path, lists->synced);
 		char text[VOLUME_STAMP_SIZE];
 		json_begin_object(json, NULL);
-		json_write_string(json, "job", job);
-		json_write_string(json, "name", name);
+		json_write_slice(json, "job", name_without_prefix(prefix, slice_of(job)));
+		json_write_slice(json, "name", name_without_prefix(prefix, slice_of(name)));
 		json_write_uint(json, "task", task);
 		json_write_bool(json, "outdated", record.outdated);
 		if (record.superseded)

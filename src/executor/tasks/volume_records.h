@@ -54,6 +54,7 @@ struct volume_lists {
 	uint64_t member;      /* without `all`: see tasks.list_volumes in node/node.h */
 	struct buffer *inherited;
 	struct buffer *used;
+	const char *namespace; /* With `all`: only its volumes are listed, without their prefix. NULL: all are. */
 };
 /* Lists the volumes that have a directory below `root`, sorted by job and directory name. */
 void volumes_list(const char *root, const struct volume_lists *lists);

@@ -118,7 +118,8 @@ const struct route access_routes[] = {
 		MEMBER("ttl", AS_DURATION, "How long it is valid; default: until it is revoked", .field = "ttl_ms"))},
 	{"GET", "/v1/tokens", "listTokens", "List all named tokens", list_tokens, .request = BODY(LIST_TOKENS),
 	 .response = LIST_OF("Token{name:string,role:" ROLE_SHAPE ",state:(active|expired|unusable),"
-	                     "created_ms:integer,expires_ms:integer?,workflows?:string?,keys?:string?,user?:string?}"),
+	                     "created_ms:integer,expires_ms:integer?,workflows?:string?,keys?:string?,user?:string?,"
+						"namespace?:string?}"),
 	 .parameters = PARAMETERS(CONSISTENCY)},
 	{"DELETE", "/v1/tokens/{name}", "revokeToken", "Revoke a token and close its connections; its links keep working",
 	 handle_native, .request = BODY(REVOKE_TOKEN), .response = "{unconfirmed:[string]}",

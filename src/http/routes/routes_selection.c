@@ -67,8 +67,17 @@ static void count_selected(struct exchange *exchange)
 	query_send(exchange, &query, INSTANCE_GROUPS_MAX, counted);
 }
 
+/* A bulk action without a namespace must not reach into all of them. */
+static void keep_to_one_namespace(struct exchange *exchange)
+{
+	if (exchange->namespace[0] == '\0')
+		memcpy(exchange->namespace, NAMESPACE_DEFAULT, sizeof NAMESPACE_DEFAULT);
+}
+
 static void count_instances(struct exchange *exchange)
 {
+	if (parameter_find(exchange, "action") != NULL)
+		keep_to_one_namespace(exchange);
 	struct instance_filter *filter = exchange->state = arena_alloc(&exchange->arena, sizeof *filter);
 	struct error error;
 	if (!filter_read(exchange, filter) ||
@@ -398,6 +407,7 @@ static void bulk_action(struct exchange *exchange)
 {
 	struct bulk *bulk = exchange->state = arena_alloc(&exchange->arena, sizeof *bulk);
 	exchange->cleanup = finish_natives;
+	keep_to_one_namespace(exchange);
 	if (parameter_number(exchange, "limit") > PAGE_SIZE_MAX)
 		reply_invalid(exchange, "limit must be from 1 to %d", PAGE_SIZE_MAX);
 	else if (filter_read(exchange, &bulk->filter) && check_no_empty_filter(exchange, &bulk->filter) &&

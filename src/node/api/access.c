@@ -14,6 +14,8 @@
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
 
+static const struct credential local = {.kind = CREDENTIAL_CLUSTER, .role = TOKEN_ROLE_ADMIN, .name = LOCAL_TOKEN_NAME};
+
 static bool is_from_peer(const struct request *request)
 {
 	return (request->connection & NODE_PEER_CONNECTION) != 0;
@@ -40,19 +42,19 @@ static bool needs_caller(const struct request *request, const struct credential 
 
 /* All tasks of a job are one user of a pool. `connection` is 0 unless it is one of the Unix socket. */
 static void name_job(struct node *node, uint64_t connection, Clusterd__Wire__Caller *caller,
-                     char storage[JOB_SCOPE_NAME_MAX + 1])
+                     char storage[NAME_PREFIX_MAX + JOB_SCOPE_NAME_MAX + 1])
 {
 	if (node->host->clients.job_name == NULL || (connection == 0 && caller->allocation == 0))
 		return;
 	struct slice job = node->host->clients.job_name(node->context, connection, caller->allocation);
-	snprintf(storage, JOB_SCOPE_NAME_MAX + 1, "%.*s", SLICE_ARGS(job));
+	snprintf(storage, NAME_PREFIX_MAX + JOB_SCOPE_NAME_MAX + 1, "%.*s", SLICE_ARGS(job));
 	caller->job = storage;
 }
 
 struct pool_user node_pool_user(struct node *node, const struct credential *credential)
 {
 	Clusterd__Wire__Caller caller = CLUSTERD__WIRE__CALLER__INIT;
-	char job[JOB_SCOPE_NAME_MAX + 1];
+	char job[NAME_PREFIX_MAX + JOB_SCOPE_NAME_MAX + 1];
 	caller.name = (char *)(uintptr_t)credential->name;
 	caller.kind = credential->kind;
 	caller.allocation = credential->allocation;
@@ -68,8 +70,6 @@ static bool refuse_ended(const struct request *request)
 
 bool access_identify(struct request *request, const unsigned char *identity, struct identified *storage)
 {
-	static const struct credential local = {
-		.kind = CREDENTIAL_CLUSTER, .role = TOKEN_ROLE_ADMIN, .name = LOCAL_TOKEN_NAME};
 	struct node *node = request->node;
 	const struct credential *credential = &local;
 	if (is_from_peer(request))
@@ -82,7 +82,7 @@ bool access_identify(struct request *request, const unsigned char *identity, str
 		return refuse_ended(request);
 	if (!needs_caller(request, credential)) {
 		set_caller(request, NULL, storage);
-		return true;
+		return namespace_apply(request, credential, &storage->arena);
 	}
 	Clusterd__Wire__Caller *caller = &storage->caller;
 	storage->credential = *credential;
@@ -93,6 +93,7 @@ bool access_identify(struct request *request, const unsigned char *identity, str
 	caller->role = credential->role;
 	caller->allocation = credential->allocation;
 	caller->shared_session = identity != NULL;
+	caller->confined = credential->scope.namespace[0] != '\0';
 	caller->user = storage->credential.scope.user;
 	if (credential_is_of_job(credential))
 		caller->job = storage->credential.scope.job + strlen(JOB_SCOPE_PREFIX);
@@ -106,7 +107,7 @@ bool access_identify(struct request *request, const unsigned char *identity, str
 	set_caller(request, caller, storage);
 	if (token_role_is_scoped(credential->role) || credential->role == TOKEN_ROLE_SUBMIT)
 		scope_mark(storage);
-	return true;
+	return namespace_apply(request, credential, &storage->arena);
 }
 
 /* Whether the request concerns only the task's own allocation: 1, 0, or ERR_BUSY if this node cannot tell yet. */
@@ -177,6 +178,8 @@ bool access_check(const struct request *request)
 		return false;
 	if (role == TOKEN_ROLE_LINK)
 		return link_check(request);
+	if (!namespace_check_request(request))
+		return false;
 	if (token_role_is_scoped(role))
 		return scope_check(request);
 	if (role == TOKEN_ROLE_SUBMIT)
@@ -204,7 +207,8 @@ enum registrar request_registrar(const struct request *request)
 	const Clusterd__Wire__Caller *caller = request->message->caller;
 	if (versions_current(request->node) < FEATURE_DEFAULT_ISOLATION)
 		return REGISTRAR_UNRECORDED;
-	return caller == NULL || caller->role == TOKEN_ROLE_ADMIN ? REGISTRAR_ADMIN : REGISTRAR_WRITER;
+	return caller == NULL || (caller->role == TOKEN_ROLE_ADMIN && !caller->confined) ? REGISTRAR_ADMIN
+	                                                                                 : REGISTRAR_WRITER;
 }
 
 static int scoped_worker_offer(struct node *node, uint64_t connection, const struct credential *credential,
@@ -222,15 +226,31 @@ static int scoped_worker_offer(struct node *node, uint64_t connection, const str
 	                                error);
 }
 
-int node_worker_offer(struct node *node, uint64_t connection, const Clusterd__Wire__Offer *offer, struct error *error)
+/* A confined worker counts as one with a scope, so that it cannot compute the receipts of other calls. */
+static int take_offer(struct node *node, uint64_t connection, const struct credential *credential,
+                      const Clusterd__Wire__Offer *offer, struct error *error)
 {
-	const struct credential *credential = NULL;
-	if (!credentials_of_connection(node, connection, &credential))
-		return worker_offer(node, connection, offer, NULL, 0, error);
-	if (credential == NULL)
-		return error_set(error, ERR_DENIED, "authentication failed: the token has been revoked or has expired");
+	char all[NAME_PREFIX_SIZE + 1];
 	if (token_role_is_scoped(credential->role))
 		return scoped_worker_offer(node, connection, credential, offer, error);
+	memcpy(all + namespace_prefix(credential->scope.namespace, all).size, "*", sizeof "*");
 	int code = token_role_check(credential->name, credential->role, PERMISSION_WORK, "serving processes", error);
-	return code != 0 ? code : worker_offer(node, connection, offer, NULL, 0, error);
+	return code != 0 ? code
+	                 : worker_offer(node, connection, offer, credential->scope.namespace[0] != '\0' ? all : NULL, 0,
+	                                error);
+}
+
+int node_worker_offer(struct node *node, uint64_t connection, const Clusterd__Wire__Offer *offer, struct error *error)
+{
+	const struct credential *credential = &local;
+	Clusterd__Wire__Offer stored = *offer;
+	struct arena arena = {0};
+	credentials_of_connection(node, connection, &credential);
+	if (credential == NULL)
+		return error_set(error, ERR_DENIED, "authentication failed: the token has been revoked or has expired");
+	int code = namespace_enter_offer(credential, &stored, &arena, error);
+	if (code == 0)
+		code = take_offer(node, connection, credential, &stored, error);
+	arena_finish(&arena);
+	return code;
 }

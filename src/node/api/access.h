@@ -3,6 +3,7 @@
 #define CLUSTERD_NODE_API_ACCESS_H
 
 #include "coordinator/state/idempotency.h"
+#include "node/api/namespaces.h"
 #include "node/api/request.h"
 
 /* The node's own requests come from this connection, and their responses are dropped. */
@@ -13,12 +14,13 @@ struct identified {
 	Clusterd__Wire__Request message;
 	Clusterd__Wire__Caller caller;
 	struct credential credential;
-	char job[JOB_SCOPE_NAME_MAX + 1];
+	char job[NAME_PREFIX_MAX + JOB_SCOPE_NAME_MAX + 1];
 	/* What scope_mark replaces. */
-	char idempotency_key[IDEMPOTENCY_KEY_MAX + JOB_SCOPE_NAME_MAX + 16];
+	char idempotency_key[IDEMPOTENCY_KEY_MAX + NAME_PREFIX_MAX + JOB_SCOPE_NAME_MAX + 16];
 	Clusterd__Wire__GrantLease lease;
 	char owner[LEASE_OWNER_MAX + TOKEN_NAME_MAX + 16];
 	unsigned char link[LINK_CLAIMS_MAX];
+	struct arena arena; /* This holds the copy with prefixes. Whoever calls access_identify finishes it. */
 };
 
 /* credentials.c: what each task of this worker job may do. */
@@ -33,6 +35,7 @@ enum registrar request_registrar(const struct request *request);
 
 /* scope.c. Those that return false or NULL have refused the request, except for the first. */
 bool request_is_scoped(const struct request *request);
+bool request_has_secret_receipts(const struct request *request); /* It is scoped or confined. It refuses nothing. */
 const struct credential *scope_credential(const struct request *request);
 const char *scope_key_prefix(const struct request *request); /* of a request that scope_check allows; "": no scope */
 /* Puts the name of the token or job into the idempotency key and the owner of a new lease, which keeps them apart from others. */

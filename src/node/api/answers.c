@@ -79,13 +79,24 @@ void request_refuse(const struct request *request, int code, const char *format,
 	respond_error(request->node, request->connection, request->stream, code, slice_of(error.text));
 }
 
-void respond_text(const struct request *request, struct slice text)
+static void respond_with_text(const struct request *request, struct slice text, bool has_names)
 {
 	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
 	Clusterd__Wire__Text body = CLUSTERD__WIRE__TEXT__INIT;
+	body.has_names = has_names;
 	response.body_case = CLUSTERD__WIRE__RESPONSE__BODY_TEXT;
 	response.text = &body;
 	node_respond(request->node, request->connection, request->stream, &response, text);
+}
+
+void respond_text(const struct request *request, struct slice text)
+{
+	respond_with_text(request, text, false);
+}
+
+void respond_names(const struct request *request, struct slice text)
+{
+	respond_with_text(request, text, true);
 }
 
 void respond_finished(struct node *node, const struct waiter *waiter, uint64_t instance, const char *state,
@@ -165,16 +176,6 @@ void request_await(const struct request *request, uint64_t id, enum awaited_form
 	}
 }
 
-/* What was registered, from the JSON that the state machine answered. */
-static void respond_registered(struct node *node, const struct waiter *waiter, struct slice json)
-{
-	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
-	Clusterd__Wire__Text body = CLUSTERD__WIRE__TEXT__INIT;
-	response.body_case = CLUSTERD__WIRE__RESPONSE__BODY_TEXT;
-	response.text = &body;
-	node_respond(node, waiter->connection, waiter->stream, &response, json);
-}
-
 static bool text_is_object(const struct waiter *waiter, const struct answer *answer)
 {
 	return answer->number == 0 || waiter->more == ANSWER_REGISTERED;
@@ -207,7 +208,7 @@ void respond_answer(struct node *node, const struct waiter *waiter, const struct
 		return;
 	}
 	if (answer->text != NULL && text_is_object(waiter, answer)) {
-		respond_registered(node, waiter, text_slice(answer->text));
+		respond_names(&request, text_slice(answer->text));
 		return;
 	}
 	if (waiter->first == 0) {

@@ -295,10 +295,19 @@ void credentials_connection_closed(struct node *node, uint64_t connection)
 	mem_free(binding);
 }
 
-void node_add_task_credential(struct node *node, const struct token_key *key, uint64_t allocation, enum token_role role)
+/* `name` is the stored name of a task's job, or of something else in its namespace. */
+static void confine(struct credential *credential, struct slice name)
+{
+	struct slice own = name_prefix(name).size != 0 ? name_namespace(name) : SLICE(NAMESPACE_DEFAULT);
+	snprintf(credential->scope.namespace, sizeof credential->scope.namespace, "%.*s", SLICE_ARGS(own));
+}
+
+void node_add_task_credential(struct node *node, const struct token_key *key, uint64_t allocation, struct slice job,
+                              enum token_role role)
 {
 	struct credential credential = {
 		.key = *key, .kind = CREDENTIAL_TASK, .role = role, .allocation = allocation, .name = "step"};
+	confine(&credential, job);
 	if (allocation != 0)
 		snprintf(credential.name, sizeof credential.name, "allocation %" PRIu64, allocation);
 	put(node, &credential);
@@ -312,9 +321,12 @@ struct credential worker_task_credential(struct slice job)
 	                                .name = "worker task",
 	                                .scope = {.workflows = "*"}};
 	struct token_scope *scope = &credential.scope;
-	if (job.size != 0 && job.size <= JOB_SCOPE_NAME_MAX) {
+	confine(&credential, job);
+	snprintf(scope->workflows, sizeof scope->workflows, "%.*s*", SLICE_ARGS(name_prefix(job)));
+	if (job.size != 0 && name_short(job).size <= JOB_SCOPE_NAME_MAX) {
 		snprintf(scope->job, sizeof scope->job, JOB_SCOPE_PREFIX "%.*s", SLICE_ARGS(job));
-		snprintf(scope->keys, sizeof scope->keys, JOB_KEYS_PREFIX "%.*s/outbox/", SLICE_ARGS(job));
+		snprintf(scope->keys, sizeof scope->keys, "%.*s" JOB_KEYS_PREFIX "%.*s/outbox/",
+		         SLICE_ARGS(name_prefix(job)), SLICE_ARGS(name_short(job)));
 	}
 	return credential;
 }
@@ -334,6 +346,7 @@ void node_add_keys_credential(struct node *node, const struct token_key *key, ui
 	struct credential credential = {
 		.key = *key, .kind = CREDENTIAL_TASK, .role = TOKEN_ROLE_APP, .allocation = allocation};
 	snprintf(credential.name, sizeof credential.name, "allocation %" PRIu64, allocation);
+	confine(&credential, prefix);
 	snprintf(credential.scope.keys, sizeof credential.scope.keys, "%.*s", SLICE_ARGS(prefix));
 	put(node, &credential);
 	explicit_bzero(&credential, sizeof credential);

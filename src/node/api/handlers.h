@@ -21,6 +21,8 @@ struct request_handler {
 	bool frees_space;
 	/* It starts an instance or a job, which records the name of the caller's token. Audited requests have that name anyway. */
 	bool starts_work;
+	/* It concerns only the caller's namespace, so a confined token may make it (namespaces.c). */
+	bool in_namespace;
 	/* With an action, the request is written to the audit table. `object` is the field of its body that names what it
 	 * acts on, never one with a value; NULL: the node that serves it. */
 	struct {

@@ -13,7 +13,7 @@ bool request_is_repeat(const struct request *request, enum answer_form form)
 	struct answer answer = {0};
 	if (key.size == 0)
 		return false;
-	if (key.size > IDEMPOTENCY_KEY_MAX || fingerprint.size > IDEMPOTENCY_KEY_MAX) {
+	if (name_short(key).size > IDEMPOTENCY_KEY_MAX || fingerprint.size > IDEMPOTENCY_KEY_MAX) {
 		request_refuse(request, ERR_LIMIT,
 		               "an idempotency key and its fingerprint must be at most %d bytes each",
 		               IDEMPOTENCY_KEY_MAX);

@@ -27,6 +27,11 @@ static int check_role(const Clusterd__Wire__Caller *caller, enum part_kind kind,
 	                   : kind == PART_TOKEN           ? "create_token"
 	                   : kind == PART_BACKUP_APPROVAL ? "set_setting"
 	                                                  : NULL;
+	if (caller != NULL && caller->confined && kind == PART_TOKEN)
+		return error_set(
+			error, ERR_DENIED,
+			"permission denied: token \"%s\" is confined to a namespace, which excludes creating tokens",
+			caller->name);
 	return caller == NULL ? 0
 	                      : token_role_check(caller->name, caller->role,
 	                                         what != NULL ? PERMISSION_ADMIN : PERMISSION_WRITE,
@@ -75,7 +80,7 @@ static bool is_valid(const struct request *request, const Clusterd__Wire__Part *
 		return false;
 	switch (part->kind) {
 	case PART_RENEWAL:
-		return strncmp(part->name, RENEWAL_KEY, strlen(RENEWAL_KEY)) == 0 &&
+		return strncmp(name_short(slice_of(part->name)).data, RENEWAL_KEY, strlen(RENEWAL_KEY)) == 0 &&
 		       json_integer(value, 1, (long long)machine_applied_index(machine) + 1, &(long long){0}) == 0;
 	case PART_SECRET: /* A project has its own list of secrets, and the limit on their number is not checked later. */
 		return runs_job(request->message) &&

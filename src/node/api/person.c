@@ -128,7 +128,7 @@ void person_explain_job(const struct request *request, uint64_t id)
 	if (json_member(buffer_slice(&whole), SLICE("reason"), &reason))
 		json_write_raw(&json, "reason", reason);
 	json_end_object(&json);
-	respond_text(request, buffer_slice(is_own(request, machine_job(request->node->machine, id)) ? &whole : &text));
+	respond_names(request, buffer_slice(is_own(request, machine_job(request->node->machine, id)) ? &whole : &text));
 	buffer_finish(&whole);
 	buffer_finish(&text);
 }
@@ -145,8 +145,12 @@ void person_explain_workload(const struct request *request, struct slice whole)
 	json_begin_object(&json, "jobs");
 	for (json_iterate(&jobs, json_get(whole, "jobs")); json_next(&jobs, &key, &reason);) {
 		uint64_t id = (uint64_t)json_number(key);
+		const struct job *job = machine_job(request->node->machine, id);
+		if (request_person(request) == NULL && job != NULL &&
+		    !request_sees_name(request, job->definition->name))
+			continue;
 		json_write_key(&json, key);
-		if (is_own(request, machine_job(request->node->machine, id))) {
+		if (is_own(request, job)) {
 			json_write_raw(&json, NULL, reason);
 			continue;
 		}
@@ -156,7 +160,7 @@ void person_explain_workload(const struct request *request, struct slice whole)
 	}
 	json_end_object(&json);
 	json_end_object(&json);
-	respond_text(request, buffer_slice(&text));
+	respond_names(request, buffer_slice(&text));
 	buffer_finish(&text);
 	buffer_finish(&explanation);
 }

@@ -3,10 +3,14 @@
 #include "node/api/person_rules.h"
 
 #include "base/json.h"
+#include "node/api/scope_rules.h"
 #include "wire/actions.h"
 #include "wire/request.h"
+#include "workflow/code/declaration.h"
+#include "workflow/code/schedule.h"
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
+#define PERSON_PRIORITY_MAX 50
 
 static int deny(const Clusterd__Wire__Request *message, const char *what, struct error *error)
 {
@@ -36,11 +40,65 @@ static bool steers_batch_job(const Clusterd__Wire__ControlSchedule *body)
 	       body->action == SCHEDULE_ON_WIRE(REQUEUE_TASK) || body->action == SCHEDULE_ON_WIRE(STOP_TASK);
 }
 
+bool person_request_is_of_pipeline(const Clusterd__Wire__Request *message)
+{
+	switch (message->body_case) {
+	case BODY(REGISTER):
+	case BODY(START):
+	case BODY(START_WITH):
+	case BODY(START_EXTENDED):
+	case BODY(START_DEBOUNCED):
+	case BODY(START_MANY):
+	case BODY(WAIT):
+	case BODY(CANCEL):
+	case BODY(RETRY):
+	case BODY(FORK):
+	case BODY(SIGNAL):
+	case BODY(ASK):
+	case BODY(AWAIT_REPLY):
+	case BODY(CONTROL):
+	case BODY(EXPLAIN_INSTANCE):
+	case BODY(FIND_WAITING):
+	case BODY(WATCH):
+	case BODY(INSPECT):
+	case BODY(READ_LOGS):
+	case BODY(PAUSE_PROCESS):
+	case BODY(SET_QUEUE_LIMIT):
+	case BODY(PUT_SECRET):
+	case BODY(DELETE_SECRET):
+	case BODY(LIST_SECRETS):
+	case BODY(UPLOAD_PROGRAM):
+	case BODY(KEEP_PROGRAM):
+	case BODY(FIND_FILE):
+	case BODY(READ_PROGRAM):
+		return true;
+	default:
+		return false;
+	}
+}
+
+/* The checker refuses jobs in the namespace of a person, and makes all its processes run as that person. */
+static int check_pipeline(const Clusterd__Wire__Request *message, struct error *error)
+{
+	if (!namespace_is_personal(slice_of(message->namespace_name)))
+		return deny(message, "workflows on a node of release 0.10", error);
+	if (scope_is_start(message) && message->start->priority > PERSON_PRIORITY_MAX)
+		return deny(message, "priorities above 50", error);
+	for (size_t i = 0; message->body_case == BODY(REGISTER) && i < message->register_->n_files; i++) {
+		const char *path = message->register_->files[i]->path;
+		if (strcmp(path, DECLARATION_PATH) == 0 || strcmp(path, SCHEDULE_PATH) == 0)
+			return deny(message, "workers and schedules", error);
+	}
+	return 0;
+}
+
 int person_check_request(const Clusterd__Wire__Request *message, struct person_claim *ret_claim, struct error *error)
 {
 	*ret_claim = (struct person_claim){0};
 	if (message->n_parts != 0)
 		return deny(message, "changes of secrets, tokens and keys", error);
+	if (person_request_is_of_pipeline(message))
+		return check_pipeline(message, error);
 	switch (message->body_case) {
 	case BODY(OPEN_SESSION):
 	case BODY(CLOSE_SESSION):

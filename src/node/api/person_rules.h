@@ -14,4 +14,7 @@ struct person_claim {
 /* Returns ERR_DENIED with an explanation, unless the request is open to personal tokens. It must have a caller. */
 int person_check_request(const Clusterd__Wire__Request *message, struct person_claim *ret_claim, struct error *error);
 
+/* Whether it is one of the requests that act on the namespace of the token's user. */
+bool person_request_is_of_pipeline(const Clusterd__Wire__Request *message);
+
 #endif

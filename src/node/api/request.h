@@ -127,6 +127,8 @@ void request_follow(const struct request *request, bool members, uint64_t seen);
 void request_refuse(const struct request *request, int code, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
 void respond_text(const struct request *request, struct slice text);
+/* The same for a text without values of users, from which the prefix of the caller's namespace can be removed. */
+void respond_names(const struct request *request, struct slice text);
 /* It is answered when what it waits for comes. */
 void request_wait(const struct request *request, enum wait_kind kind, uint64_t first, uint64_t second, uint64_t more);
 /* Answers with the end of an instance, now or when it comes; `form` is of who waits for it. */

@@ -34,8 +34,9 @@ static void route(const struct request *request)
 {
 	const struct node *node = request->node;
 	enum request_route where = request_type_of(request->message)->route;
-	/* Any node can collect logs, but only a server knows whether the instance is in a scope. */
-	if (request->message->body_case == CLUSTERD__WIRE__REQUEST__BODY_READ_LOGS && request_is_scoped(request))
+	/* Any node can collect logs, but only a server knows whether the instance is in a scope or a namespace. */
+	if (request->message->body_case == CLUSTERD__WIRE__REQUEST__BODY_READ_LOGS &&
+	    (request_is_scoped(request) || request->message->namespace_name[0] != '\0'))
 		where = ROUTE_CONSISTENT;
 	switch (where) {
 	case ROUTE_LEADER:
@@ -86,12 +87,14 @@ static void receive(struct request request, const unsigned char *identity)
 {
 	struct identified storage;
 	request.node->counts.requests++;
-	if (!access_identify(&request, identity, &storage))
-		return;
-	if (request.message->body_case == CLUSTERD__WIRE__REQUEST__BODY_STATUS && request.message->status->seen == PROBE_SEEN)
+	storage.arena = (struct arena){0};
+	bool is_known = access_identify(&request, identity, &storage);
+	if (is_known && request.message->body_case == CLUSTERD__WIRE__REQUEST__BODY_STATUS &&
+	    request.message->status->seen == PROBE_SEEN)
 		availability_answer(request.node, request.connection, request.stream);
-	else
+	else if (is_known)
 		request_resume(&request);
+	arena_finish(&storage.arena);
 }
 
 void node_request(struct node *node, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *message,

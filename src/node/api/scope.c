@@ -27,6 +27,11 @@ bool request_is_scoped(const struct request *request)
 	return request->message->caller != NULL && token_role_is_scoped(request->message->caller->role);
 }
 
+bool request_has_secret_receipts(const struct request *request)
+{
+	return request_is_scoped(request) || request_is_confined(request);
+}
+
 const struct credential *scope_credential(const struct request *request)
 {
 	const Clusterd__Wire__Caller *caller = request->message->caller;
@@ -104,8 +109,9 @@ bool scope_check(const struct request *request)
 
 static bool owns_lease(const struct request *request, uint64_t lease)
 {
-	char prefix[sizeof OWN_PREFIX + TOKEN_NAME_MAX];
-	snprintf(prefix, sizeof prefix, OWN_PREFIX, request->message->caller->name);
+	char prefix[NAME_PREFIX_MAX + sizeof OWN_PREFIX + TOKEN_NAME_MAX];
+	size_t size = request_prefix(request, prefix).size;
+	snprintf(prefix + size, sizeof prefix - size, OWN_PREFIX, request->message->caller->name);
 	int owns = lease != 0 ? catalog_lease_is_of(request->node->catalog, lease, slice_of(prefix)) : 1;
 	if (owns < 0)
 		request_catalog_fails(request);
@@ -213,6 +219,8 @@ bool scope_admits(const struct request *request)
 	uint64_t id = 0;
 	if (request_link(request, &link))
 		return link_admits(request, &link);
+	if (!namespace_admits(request))
+		return false;
 	if (request_person(request) != NULL)
 		return person_admits(request);
 	if (!request_is_scoped(request))

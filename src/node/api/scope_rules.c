@@ -48,6 +48,9 @@ static bool prefix_matches(const char *prefix, struct slice name)
 bool scope_has_key(const char *prefix, struct slice key)
 {
 	const size_t skip = strlen(LOCK_DIRECTORY);
+	struct slice own = name_prefix(slice_of(prefix));
+	if (own.size != 0 && prefix[own.size] != '\0' && slice_equal(name_prefix(key), own))
+		return scope_has_key(prefix + own.size, name_short(key));
 	return prefix_matches(prefix, key) ||
 	       (is_under(key, LOCK_DIRECTORY) &&
 	        prefix_matches(prefix, (struct slice){key.data + skip, key.size - skip}));
@@ -126,8 +129,8 @@ static int check_query(const struct credential *credential, const Clusterd__Wire
 	return token_scope_deny(credential, "SQL and the commands that need it", error);
 }
 
-static int check_declaration(const struct credential *credential, const Clusterd__Wire__Register *body,
-                             struct error *error)
+static int check_declaration(const struct credential *credential, struct slice prefix,
+                             const Clusterd__Wire__Register *body, struct error *error)
 {
 	struct arena arena = {0};
 	struct definition *definitions;
@@ -144,7 +147,7 @@ static int check_declaration(const struct credential *credential, const Clusterd
 	int code = declarations_read(&arena, MACHINE_VERSION, json.size != 0 ? json : SLICE(""), &definitions, &count,
 	                             &newest, error);
 	for (uint32_t i = 0; i < count && code == 0; i++)
-		code = token_scope_check_name(credential, definitions[i].name, error);
+		code = token_scope_check_name(credential, name_with_prefix(&arena, prefix, definitions[i].name), error);
 	arena_finish(&arena);
 	return code;
 }
@@ -245,9 +248,13 @@ static int check_worker(const struct credential *credential, const Clusterd__Wir
 		return 0;
 	switch (message->body_case) {
 	case BODY(REGISTER):
-		return check_declaration(credential, message->register_, error);
+		return check_declaration(credential,
+		                         namespace_prefix(message->namespace_name, (char[NAME_PREFIX_SIZE]){0}),
+		                         message->register_, error);
 	case BODY(GET): /* Relays with other tokens have recorded their deliveries there. */
-		if (credential_is_of_job(credential) && strcmp(message->get->key, SHARED_RECEIPT) == 0)
+		if (credential_is_of_job(credential) &&
+		    slice_is(name_short(slice_of(message->get->key)), SHARED_RECEIPT) &&
+		    names_share_namespace(slice_of(message->get->key), slice_of(credential->scope.keys)))
 			return 0;
 		break;
 	case BODY(CREATE_LINK): /* These would belong to the task, and not to its job. */

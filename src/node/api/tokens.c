@@ -104,8 +104,10 @@ static void list_add(void *context, const struct catalog_token *row)
 	struct token_list *list = context;
 	enum token_role role;
 	struct token_scope scope;
-	if (token_scope_parse(row->role, row->workflows, row->keys, &role, &scope, NULL) != 0 ||
-	    token_user_parse(role, row->unix_user, &scope, NULL) != 0 || token_name_check(row->name, NULL) != 0 ||
+	if (token_scope_parse(name_without_prefix(SLICE(CONFINED_ROLE), row->role), row->workflows, row->keys, &role,
+	                      &scope, NULL) != 0 ||
+	    token_user_parse(role, row->unix_user, &scope, NULL) != 0 ||
+	    token_namespace_parse(row->namespace, &scope, NULL) != 0 || token_name_check(row->name, NULL) != 0 ||
 	    row->expires_ms < 0 || row->identity.size != TOKEN_IDENTITY_SIZE || row->envelope.size != ENVELOPE_SIZE ||
 	    list->count == TOKENS_MAX)
 		return;
@@ -218,10 +220,11 @@ static void receive_list(struct node *node, uint64_t member, const Clusterd__Wir
 	if (message->index > tokens->index || (node->agent && message->term > tokens->term)) {
 		for (size_t i = 0; i < message->n_tokens; i++) {
 			const Clusterd__Wire__TokenRow *row = message->tokens[i];
-			list_add(&list, &(struct catalog_token){
-						slice_of(row->name), slice_of(row->role), (msec)row->created_ms,
-						(msec)row->expires_ms, to_slice(row->identity), to_slice(row->envelope),
-						slice_of(row->workflows), slice_of(row->keys), slice_of(row->user)});
+			list_add(&list, &(struct catalog_token){slice_of(row->name), slice_of(row->role),
+			                                        (msec)row->created_ms, (msec)row->expires_ms,
+			                                        to_slice(row->identity), to_slice(row->envelope),
+			                                        slice_of(row->workflows), slice_of(row->keys),
+			                                        slice_of(row->user), slice_of(row->namespace_name)});
 		}
 		adopt(node, list, message->index);
 	}
@@ -293,6 +296,12 @@ static Clusterd__Wire__Tokens *build_message(struct node *node, struct arena *ar
 		row->workflows = token->credential.scope.workflows;
 		row->keys = token->credential.scope.keys;
 		row->user = token->credential.scope.user;
+		if (token->credential.scope.namespace[0] != '\0' && row->user[0] == '\0') {
+			row->namespace_name = token->credential.scope.namespace;
+			row->role = (char *)(uintptr_t)name_with_prefix(arena, SLICE(CONFINED_ROLE),
+			                                                slice_of(row->role))
+			                    .data;
+		}
 		row->created_ms = (uint64_t)token->created;
 		row->expires_ms = (uint64_t)token->credential.expires;
 		row->identity = (ProtobufCBinaryData){TOKEN_IDENTITY_SIZE, token->credential.key.identity};
@@ -496,7 +505,8 @@ void request_create_token(const struct request *request)
 		return;
 	if (token_scope_parse(slice_of(body->role), slice_of(body->workflows), slice_of(body->keys), &role, &scope,
 	                      &error) != 0 ||
-	    token_user_parse(role, slice_of(body->user), &scope, &error) != 0) {
+	    token_user_parse(role, slice_of(body->user), &scope, &error) != 0 ||
+	    token_namespace_parse(slice_of(request->message->namespace_name), &scope, &error) != 0) {
 		request_refuse(request, error.code, "%s", error.text);
 	} else if (body->ttl_ms > TOKEN_TTL_MAX) {
 		request_refuse(request, ERR_INVALID,
@@ -504,7 +514,9 @@ void request_create_token(const struct request *request)
 	} else if (body->identity.len != TOKEN_IDENTITY_SIZE || body->key.len != TOKEN_KEY_SIZE) {
 		request_refuse(request, ERR_INVALID, "a token needs an identity of %d bytes and a key of %d",
 		               TOKEN_IDENTITY_SIZE, TOKEN_KEY_SIZE);
-	} else if (role != TOKEN_ROLE_VIEW || request_supported(request, FEATURE_VIEW_ROLE, "the role view")) {
+	} else if ((role != TOKEN_ROLE_VIEW || request_supported(request, FEATURE_VIEW_ROLE, "the role view")) &&
+	           (request->message->namespace_name[0] == '\0' ||
+	            request_supported(request, FEATURE_NAMESPACES, "a namespace"))) {
 		envelope_seal(node->secret, PURPOSE, slice_of(body->name), (uint64_t)node_time(node),
 		              to_slice(body->key), &envelope);
 		command.token->name = bytes_of(body->name);
@@ -512,6 +524,7 @@ void request_create_token(const struct request *request)
 		command.token->workflows = bytes_of(scope.workflows);
 		command.token->keys = bytes_of(scope.keys);
 		command.token->user = bytes_of(scope.user);
+		command.token->namespace_name = bytes_of(request->message->namespace_name);
 		command.token->ttl_ms = (msec)body->ttl_ms;
 		command.token->identity = body->identity;
 		command.token->envelope = to_bytes(buffer_slice(&envelope));
@@ -584,6 +597,7 @@ static void write_token(void *context, const struct catalog_token *row)
 	write_optional(json, "workflows", row->workflows);
 	write_optional(json, "keys", row->keys);
 	write_optional(json, "user", row->unix_user);
+	write_optional(json, "namespace", row->namespace);
 	json_end_object(json);
 }
 

@@ -41,6 +41,8 @@ struct changes {
 	struct key_page page;
 	struct slice key;
 	const char *scope; /* as from scope_key_prefix */
+	const char *namespace;
+	struct node *node;
 	bool prefix;
 	size_t looked_at;
 	size_t limit;
@@ -69,7 +71,8 @@ static int look_at(void *context, const struct catalog_change *change)
 	}
 	changes->looked_at += 1 + change->key.value.size / 1024;
 	changes->version = change->key.version;
-	if (matches(changes, change->key.key))
+	if (matches(changes, change->key.key) &&
+	    namespace_sees_text(changes->node, changes->namespace, change->key.key))
 		key_page_add(&changes->page, &change->key, true);
 	return 0;
 }
@@ -112,7 +115,9 @@ static void go_on(struct node *node, struct waiter *take_waiter)
 		.scope = text_slice(take_waiter->text).data + take_waiter->second,
 		.prefix = take_waiter->kind == WAIT_PREFIX,
 		.limit = may_look_at(node),
+		.node = node,
 	};
+	changes.namespace = changes.scope + strlen(changes.scope) + 1;
 	uint64_t seq;
 	int code = machine_changes_from(node->machine, take_waiter->more, &seq);
 	if (code == 1)
@@ -147,7 +152,8 @@ void request_watch_keys(const struct request *request)
 	const char *scope = scope_key_prefix(request);
 	if (scope == NULL)
 		return;
-	char *both = mem_format("%s%s", body->key, scope);
+	struct buffer texts = BUFFER_EMPTY;
+	buffer_format(&texts, "%s%s%c%s%c", body->key, scope, '\0', request->message->namespace_name, '\0');
 	struct waiter waiter = {
 		.kind = body->prefix ? WAIT_PREFIX : WAIT_KEY,
 		.first = hash_of(key),
@@ -155,10 +161,10 @@ void request_watch_keys(const struct request *request)
 		.connection = request->connection,
 		.stream = request->stream,
 		.more = body->from != 0 ? body->from : machine_applied_index(node->machine) + 1,
-		.text = text_create((struct slice){both, strlen(both) + 1}),
+		.text = text_create(buffer_slice(&texts)),
 		.until = MSEC_NEVER,
 	};
-	mem_free(both);
+	buffer_finish(&texts);
 	if (request->message->timeout_ms != 0)
 		waiter.until = node->host->clock.now(node->context) + request->message->timeout_ms;
 	go_on(node, &waiter);

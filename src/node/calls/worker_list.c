@@ -34,15 +34,27 @@ static void write_worker(struct json_writer *json, const struct site *site, cons
 	json_end_object(json);
 }
 
-void node_calls_list_workers(const struct node *node, struct buffer *out)
+/* All offers of a worker have the same prefix. */
+static bool is_in_namespace(const struct site_worker *worker, const char *namespace)
+{
+	char prefix[NAME_PREFIX_SIZE];
+	size_t count;
+	const struct offer *offers = dispatch_place_offers(worker->place, &count);
+	return namespace[0] == '\0' ||
+	       (count != 0 && slice_equal(name_prefix(offers[0].process), namespace_prefix(namespace, prefix)));
+}
+
+void node_calls_list_workers(const struct node *node, const char *namespace, struct buffer *out)
 {
 	struct json_writer json = {.out = out};
 	const struct site *site;
 	json_begin_object(&json, NULL);
 	json_begin_array(&json, "items");
 	TAILQ_FOREACH (site, &node->calls->sites.all, link) {
-		for (const struct site_worker *worker = site->workers; worker != NULL; worker = worker->hh.next)
-			write_worker(&json, site, worker);
+		for (const struct site_worker *worker = site->workers; worker != NULL; worker = worker->hh.next) {
+			if (is_in_namespace(worker, namespace))
+				write_worker(&json, site, worker);
+		}
 	}
 	json_end_array(&json);
 	json_end_object(&json);

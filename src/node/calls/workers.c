@@ -182,7 +182,7 @@ void worker_send_order(struct node *node, const struct worker *worker, const str
 		receipts_of(node, worker->origin.id, worker->workflows != NULL, order->call, receipts);
 	message.receipt = receipts[0];
 	buffer_clear(&node->scratch);
-	buffer_append_slice(&node->scratch, order->process);
+	buffer_append_slice(&node->scratch, name_short(order->process));
 	message.process = (char *)(uintptr_t)buffer_string(&node->scratch);
 	struct text *args = links_unseal_text(node->secret, order->args);
 	node->host->clients.send(node->context, worker->connection, FRAME_ASSIGNMENT, &message.base, text_slice(args));

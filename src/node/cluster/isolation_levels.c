@@ -7,6 +7,7 @@
 #include "node/cluster/internal.h"
 
 #include "base/memory.h"
+#include "node/cluster/people.h"
 #include "workflow/jobs/image.h"
 
 #include <string.h>
@@ -80,6 +81,11 @@ void isolation_level_print_own_tags(const struct node *node, struct buffer *out)
 	buffer_append(out, node->tags, length - 1);
 	for (size_t i = 0; i < count; i++)
 		buffer_format(out, "%s\"%.*s\":\"1\"", i > 0 || length > 2 ? "," : "", SLICE_ARGS(tags[i]));
+	struct gossip_member self;
+	char storage[sizeof TAG_PEOPLE + PERSONAL_OWNER_MAX];
+	if (gossip_find(node->gossip, node->id, &self) && slice_is(people_tag(&self, storage), TAG_PEOPLE ANY_PERSON))
+		buffer_format(out, "%s\"%.*s\":\"" ANY_PERSON "\"", count > 0 || length > 2 ? "," : "",
+		              (int)strlen(TAG_PEOPLE) - 1, TAG_PEOPLE);
 	buffer_append_char(out, '}');
 }
 

@@ -7,6 +7,7 @@
 #include "base/utf8.h"
 #include "base/memory.h"
 #include "catalog/tables/jobs/services.h"
+#include "catalog/tables/namespaces.h"
 #include "coordinator/state/cluster/secrets.h"
 #include "node/jobs/placing_internal.h"
 #include "records/bytes.h"
@@ -161,7 +162,7 @@ static int read_variable(struct rendering *rendering, struct slice name, struct 
 	if (port >= 0)
 		buffer_format(value, "%u", inner[port] != 0 ? inner[port] : allocation->ports[port]);
 	else if (slice_is(name, "CLUSTERD_JOB_NAME"))
-		buffer_append_slice(value, definition->name);
+		buffer_append_slice(value, name_short(definition->name));
 	else if (slice_is(name, "CLUSTERD_NODE"))
 		buffer_append_string(value, allocation->use != NULL ? allocation->use->name : rendering->node->name);
 	return 0;
@@ -200,7 +201,10 @@ static int write_input(struct rendering *rendering, const struct template_input 
 		return write_endpoints(node, input, (struct endpoint_writer){json, outside, in_network});
 	}
 	if (input->kind == TEMPLATE_KEY) {
-		found = catalog_key_read(node->catalog, input->name, &key, &value);
+		found = catalog_text_is_in(node->catalog, name_prefix(rendering->allocation->definition->name),
+		                           input->name);
+		if (found == 1)
+			found = catalog_key_read(node->catalog, input->name, &key, &value);
 		code = found < 0 ? found : 0;
 	} else if (input->kind == TEMPLATE_INGRESS) {
 		code = catalog_ingress_table(node->catalog, &value);

@@ -40,6 +40,8 @@ static bool reencryption_is_valid(const Log__SecretChange *change)
 /* Three commands share the message SecretChange, so only the entry knows its rules. */
 static bool entry_is_valid(const Log__Entry *entry)
 {
+	if (name_short(to_slice(entry->prefix)).size != 0)
+		return false;
 	if (command_kind(entry) == COMMAND_PUT_SECRET)
 		return is_secret_name(entry->put_secret->name) && is_envelope(entry->put_secret->envelope);
 	if (command_kind(entry) == COMMAND_DELETE_SECRET)
@@ -67,6 +69,7 @@ static bool token_is_valid(const Log__Token *token)
 	return token->role.len == 0 || (token_scope_parse(to_slice(token->role), to_slice(token->workflows),
 	                                                  to_slice(token->keys), &role, &scope, NULL) == 0 &&
 	                                token_user_parse(role, to_slice(token->user), &scope, NULL) == 0 &&
+	                                token_namespace_parse(to_slice(token->namespace_name), &scope, NULL) == 0 &&
 	                                token->identity.len == TOKEN_IDENTITY_SIZE &&
 	                                token->envelope.len == TOKEN_KEY_SIZE + ENVELOPE_OVERHEAD);
 }

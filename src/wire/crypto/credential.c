@@ -51,7 +51,7 @@ static int check_scope(enum token_role role, struct slice workflows, struct slic
 		                 "the workflows must be names or patterns separated by commas, such as Checkout,Cart*, "
 		                 "and at most %d bytes in all",
 		                 SCOPE_WORKFLOWS_MAX);
-	if (keys.size > SCOPE_KEYS_MAX || !utf8_is_text(keys))
+	if (name_short(keys).size > SCOPE_KEYS_MAX || !utf8_is_text(keys))
 		return error_set(error, ERR_INVALID, "the prefix of the keys must be text of at most %d bytes",
 		                 SCOPE_KEYS_MAX);
 	return 0;
@@ -85,6 +85,21 @@ int token_user_parse(enum token_role role, struct slice user, struct token_scope
 	if (code == 0)
 		snprintf(scope->user, sizeof scope->user, "%.*s", SLICE_ARGS(user));
 	return code;
+}
+
+int token_namespace_parse(struct slice name, struct token_scope *scope, struct error *error)
+{
+	if (name.size != 0 && (scope->user[0] != '\0' || namespace_is_personal(name)))
+		return error_set(error, ERR_INVALID,
+		                 "personal tokens, and no others, have the namespace " NAMESPACE_OF_PERSON
+		                 "USER; create them without one");
+	if (scope->user[0] != '\0')
+		namespace_of_person(slice_of(scope->user), scope->namespace);
+	else if (name.size != 0 && namespace_check(name, error) != 0)
+		return ERR_INVALID;
+	else if (name.size != 0)
+		snprintf(scope->namespace, sizeof scope->namespace, "%.*s", SLICE_ARGS(name));
+	return 0;
 }
 
 int token_scope_deny(const struct credential *credential, const char *what, struct error *error)

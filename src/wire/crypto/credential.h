@@ -4,6 +4,7 @@
 #define CLUSTERD_WIRE_CREDENTIAL_H
 
 #include "records/name_patterns.h"
+#include "records/namespace.h"
 #include "records/personal_job.h"
 #include "base/error.h"
 #include "base/time.h"
@@ -17,6 +18,8 @@
 #define TOKEN_TEXT_SIZE (sizeof TOKEN_PREFIX + (size_t)2 * TOKEN_RANDOM_SIZE)
 #define CLUSTER_TOKEN_NAME "cluster"
 #define LOCAL_TOKEN_NAME "local" /* stands for the Unix socket */
+#define CONFINED_ROLE \
+	"confined-" /* precedes the role of a confined token between nodes, so that release 0.10 rejects it */
 #define SCOPE_WORKFLOWS_MAX 1024 /* bytes */
 #define SCOPE_KEYS_MAX 128
 #define JOB_SCOPE_NAME_MAX 100 /* bytes; the prefix of a job's keys must fit into a scope */
@@ -63,10 +66,12 @@ enum credential_kind {
 
 /* What a credential with a scoped role is limited to. An empty member allows nothing. */
 struct token_scope {
-	char workflows[SCOPE_WORKFLOWS_MAX + 1]; /* records/name_patterns.h */
-	char keys[SCOPE_KEYS_MAX + 1];           /* the prefix of keys, locks and queues */
+	char namespace[NAMESPACE_MAX +
+	               1]; /* A token of any role may be confined to one. The next three have its prefix. */
+	char workflows[SCOPE_WORKFLOWS_MAX + 1];         /* records/name_patterns.h */
+	char keys[NAME_PREFIX_MAX + SCOPE_KEYS_MAX + 1]; /* the prefix of keys, locks and queues */
 	/* Only for a task of a worker job: JOB_SCOPE_PREFIX and the job's name. It is also a client of that job. */
-	char job[sizeof JOB_SCOPE_PREFIX + JOB_SCOPE_NAME_MAX];
+	char job[sizeof JOB_SCOPE_PREFIX + NAME_PREFIX_MAX + JOB_SCOPE_NAME_MAX];
 	bool job_has_scope;                /* the setting `workflows` */
 	char user[PERSONAL_OWNER_MAX + 1]; /* Only a personal token has a Unix user. */
 };
@@ -105,6 +110,8 @@ int token_scope_parse(struct slice role, struct slice workflows, struct slice ke
 /* Adds the Unix user to that scope. The role submit needs one, and no other role can have one. ERR_INVALID. */
 int token_user_parse(enum token_role role, struct slice user, struct token_scope *scope, struct error *error);
 const char *token_role_wire_name(enum token_role role);
+/* Confines that scope, unless `name` is empty. A personal token gets the namespace of its user. ERR_INVALID. */
+int token_namespace_parse(struct slice name, struct token_scope *scope, struct error *error);
 bool token_role_allows(enum token_role role, enum request_permission permission);
 /* The same as ERR_DENIED with an explanation. `name` is the token's, and `what` is what it tried. */
 int token_role_check(const char *name, enum token_role role, enum request_permission permission, const char *what,

@@ -1,6 +1,7 @@
 #include "workflow/check/check.h"
 
 #include "base/memory.h"
+#include "workflow/check/check_namespace.h"
 #include "workflow/types/file_value.h"
 
 #define SUGGESTIONS_MAX 50u     /* of a unit */
@@ -104,7 +105,7 @@ static void report_unknown(struct checker *checker, const struct syntax_ref *ref
 	suggestion_init(&suggestion, ref->name);
 	for (uint32_t i = 0; i < checker->declared_count; i++)
 		suggestion_try(&suggestion, checker->declared[i].definition->name);
-	suggestion_try(&suggestion, registry_nearest(checker->registry, ref->name));
+	suggestion_try(&suggestion, check_nearest(checker, ref->name));
 	if (suggestion.nearest.size != 0)
 		diagnostics_hint(checker->diagnostics, diagnostic, "did you mean `%.*s`?",
 		                 SLICE_ARGS(suggestion.nearest));
@@ -112,10 +113,10 @@ static void report_unknown(struct checker *checker, const struct syntax_ref *ref
 
 static struct target find_version(struct checker *checker, const struct syntax_ref *ref)
 {
-	struct target target = {NULL, registry_find(checker->registry, ref->name, ref->version)};
+	struct target target = {NULL, check_registered(checker, ref->name, ref->version)};
 	if (target.definition != NULL)
 		return target;
-	const struct definition *newest = registry_find(checker->registry, ref->name, 0);
+	const struct definition *newest = check_registered(checker, ref->name, 0);
 	struct declared *declared;
 	HASH_FIND(hh, checker->by_name, ref->name.data, ref->name.size, declared);
 	if (newest == NULL && declared != NULL)
@@ -139,7 +140,7 @@ struct target check_ref(struct checker *checker, const struct syntax_ref *ref)
 		check_needs_version(checker, FEATURE_LATEST, ref->span, "`@latest`");
 	HASH_FIND(hh, checker->by_name, ref->name.data, ref->name.size, target.declared);
 	target.definition = target.declared != NULL ? target.declared->definition
-	                                            : registry_find(checker->registry, ref->name, 0);
+	                                            : check_registered(checker, ref->name, 0);
 	if (target.definition == NULL)
 		report_unknown(checker, ref);
 	return target;

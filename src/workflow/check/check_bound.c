@@ -1,5 +1,7 @@
 #include "workflow/check/check_settings.h"
 
+#include "workflow/check/check_namespace.h"
+
 #define SIGNATURE_SHOWN_MAX 160
 
 /* Names. */
@@ -9,7 +11,7 @@ static struct target find_job(const struct setting_context *context, struct slic
 	struct target target = {NULL, NULL};
 	HASH_FIND(hh, context->checker->by_name, name.data, name.size, target.declared);
 	target.definition = target.declared != NULL ? target.declared->definition
-	                                            : registry_find(context->checker->registry, name, 0);
+	                                            : check_registered(context->checker, name, 0);
 	return target;
 }
 
@@ -25,10 +27,9 @@ static void report_unknown(const struct setting_context *context, const struct s
 	for (uint32_t i = 0; i < checker->declared_count; i++)
 		if (checker->declared[i].definition->kind == DEFINITION_JOB)
 			suggestion_try(&suggestion, checker->declared[i].definition->name);
-	const struct definition *near = registry_find(checker->registry,
-	                                              registry_nearest(checker->registry, value->text), 0);
+	const struct definition *near = check_registered(checker, check_nearest(checker, value->text), 0);
 	if (near != NULL && near->kind == DEFINITION_JOB)
-		suggestion_try(&suggestion, near->name);
+		suggestion_try(&suggestion, name_short(near->name));
 	if (suggestion.nearest.size != 0)
 		diagnostics_hint(checker->diagnostics, diagnostic, "did you mean `%.*s`?",
 		                 SLICE_ARGS(suggestion.nearest));

@@ -1,5 +1,6 @@
 /* Warns when a workflow that is called with `@latest` changes in a way that running instances cannot follow. */
 #include "workflow/check/check.h"
+#include "workflow/check/check_namespace.h"
 #include "workflow/definitions/latest.h"
 
 void check_loops_follow(struct checker *checker)
@@ -7,7 +8,7 @@ void check_loops_follow(struct checker *checker)
 	for (uint32_t i = 0; i < checker->declared_count; i++) {
 		const struct declared *declared = &checker->declared[i];
 		const struct definition *definition = declared->definition;
-		const struct definition *before = registry_find(checker->registry, definition->name, 0);
+		const struct definition *before = check_registered(checker, definition->name, 0);
 		if (!declared->called_latest || before == NULL)
 			continue;
 		const struct signal_type *signal = latest_foreign_signal(before, definition);

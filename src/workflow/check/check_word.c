@@ -1,6 +1,7 @@
 /* Checks the two places where settings and expressions meet: expressions as words of `exec` and `env`, and the settings
  * of `with` in an expression. A word is compiled to a workflow without calls, which the engine evaluates. */
 #include "workflow/check/check_settings.h"
+#include "workflow/check/check_namespace.h"
 #include "workflow/compiler/compile.h"
 #include "workflow/definitions/overrides.h"
 
@@ -149,6 +150,7 @@ static struct overrides *check_overrides(struct checker *checker, const struct d
 	                                                 overrides->lowers_trust ? " by a writer" : "")));
 	overrides->span = settings->span;
 	overrides->settings = changed.settings;
+	check_add_prefixes_to_overrides(checker, overrides);
 	return overrides;
 }
 

@@ -4,13 +4,14 @@
 
 #include "base/memory.h"
 #include "base/table.h"
+#include "workflow/check/check_namespace.h"
 
 /* The declaration in the files being checked, or else the newest registered version. */
 static const struct definition *find_definition(const struct checker *checker, struct slice name)
 {
 	struct declared *declared;
 	HASH_FIND(hh, checker->by_name, name.data, name.size, declared);
-	return declared != NULL ? declared->definition : registry_find(checker->registry, name, 0);
+	return declared != NULL ? declared->definition : check_registered(checker, name, 0);
 }
 
 /* A job that is declared further down has no settings yet. A cycle through it is found when it is checked. */
@@ -30,7 +31,7 @@ static bool leads_to(const struct checker *checker, struct slice from, struct sl
 			continue;
 		mem_grow(open, capacity, count + next->job->need_count);
 		for (uint32_t i = 0; i < next->job->need_count; i++)
-			open[count++] = next->job->needs[i];
+			open[count++] = name_short(next->job->needs[i]);
 	}
 	table_finish(&seen);
 	mem_free(open);

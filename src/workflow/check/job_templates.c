@@ -5,6 +5,7 @@
 #include "base/table.h"
 #include "base/utf8.h"
 #include "workflow/attachments/local_attachments.h"
+#include "workflow/check/check_namespace.h"
 
 #include <assert.h>
 
@@ -346,8 +347,7 @@ static const struct definition *find_job(const struct checker *checker, struct s
 {
 	struct declared *declared;
 	HASH_FIND(hh, checker->by_name, name.data, name.size, declared);
-	const struct definition *found = declared != NULL ? declared->definition
-	                                                  : registry_find(checker->registry, name, 0);
+	const struct definition *found = declared != NULL ? declared->definition : check_registered(checker, name, 0);
 	return found != NULL && found->kind == DEFINITION_JOB && found->job != NULL ? found : NULL;
 }
 
@@ -364,7 +364,8 @@ static bool is_restarted_by(const struct checker *checker, const struct definiti
 		for (uint32_t i = 0; follows && i < templates->count; i++) {
 			for (uint32_t k = 0; k < templates->all[i].input_count; k++) {
 				const struct template_input *input = &templates->all[i].inputs[k];
-				job = input->kind == TEMPLATE_ENDPOINTS ? find_job(checker, input->name) : NULL;
+				job = input->kind == TEMPLATE_ENDPOINTS ? find_job(checker, name_short(input->name))
+				                                        : NULL;
 				buffer_append(&open, &job, sizeof job);
 			}
 		}

@@ -9,6 +9,7 @@ static bool lies_in(struct slice path, struct slice directory)
 
 bool volume_name_is_valid(struct slice name)
 {
+	name = name_short(name);
 	for (size_t i = 0; i < name.size; i++) {
 		char c = name.data[i];
 		if (!(c >= 'a' && c <= 'z') && !(c >= 'A' && c <= 'Z') && !(c >= '0' && c <= '9') && c != '_' &&
@@ -20,7 +21,7 @@ bool volume_name_is_valid(struct slice name)
 
 bool volume_import_is_valid(struct slice name)
 {
-	return volume_name_is_valid(name) && name.size <= VOLUME_IMPORT_SIZE_MAX;
+	return volume_name_is_valid(name) && name_prefix(name).size == 0 && name.size <= VOLUME_IMPORT_SIZE_MAX;
 }
 
 bool volume_path_is_valid(struct slice path)

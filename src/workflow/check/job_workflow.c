@@ -5,6 +5,7 @@
 #include "base/json.h"
 #include "base/json_writer.h"
 #include "cron/calendar.h"
+#include "workflow/check/check_namespace.h"
 
 #include <stdio.h>
 
@@ -104,8 +105,7 @@ static const struct definition *find_workflow(struct checker *checker, struct sl
 {
 	struct declared *declared;
 	HASH_FIND(hh, checker->by_name, name.data, name.size, declared);
-	const struct definition *found = declared != NULL ? declared->definition
-	                                                  : registry_find(checker->registry, name, 0);
+	const struct definition *found = declared != NULL ? declared->definition : check_registered(checker, name, 0);
 	if (found == NULL || found->kind != DEFINITION_WORKFLOW) {
 		diagnostics_error(checker->diagnostics, span, "there is no workflow `%.*s`", SLICE_ARGS(name));
 		return NULL;

@@ -312,6 +312,19 @@ int declarations_read(struct arena *arena, uint64_t version, struct slice json, 
 	return code;
 }
 
+void declaration_add_prefix(struct arena *arena, struct slice prefix, struct definition *definition)
+{
+	if (definition == NULL || prefix.size == 0)
+		return;
+	definition->name = name_with_prefix(arena, prefix, definition->name);
+	if (definition->kind == DEFINITION_JOB)
+		definition->job->workflow = name_with_prefix(arena, prefix, definition->job->workflow);
+	declaration_add_prefix(arena, prefix, (struct definition *)(uintptr_t)definition->plain);
+	declaration_add_prefix(arena, prefix, (struct definition *)(uintptr_t)definition->schedule);
+	if (definition->step != NULL)
+		update_step(definition);
+}
+
 void declaration_complete(struct arena *arena, struct definition *definition, uint32_t version, uint32_t since)
 {
 	static const struct type any = {.kind = TYPE_JSON};

@@ -18,4 +18,7 @@ int declarations_read(struct arena *arena, uint64_t version, struct slice json, 
 /* Gives a new definition its version, and a workflow its duties. */
 void declaration_complete(struct arena *arena, struct definition *definition, uint32_t version, uint32_t since);
 
+/* Moves a declared definition or schedule to the namespace with this prefix. Its source and fingerprint stay. */
+void declaration_add_prefix(struct arena *arena, struct slice prefix, struct definition *definition);
+
 #endif

@@ -273,6 +273,12 @@ static inline enum job_type job_declared_type(const struct job_settings *setting
 	return settings->worker.enabled ? JOB_WORKER : settings->type;
 }
 
+/* The Unix user whose share the job counts towards: that of a personal job, or of a step in a person's namespace. */
+static inline struct slice job_person(const struct job_settings *settings)
+{
+	return settings->isolation.is_of_person ? settings->isolation.user : settings->owner;
+}
+
 /* Whether an old task must have exited before its replacement starts, because both would write the same files. */
 static inline bool job_stops_first(const struct job_settings *settings)
 {

@@ -58,7 +58,7 @@ static int check_syntax(struct slice text, struct stated *stated, struct error *
 
 static int compile(uint64_t version, struct slice text, struct registration *ret_registration, struct error *error)
 {
-	const struct source_file file = {SLICE("settings"), text};
+	const struct source_file file = {.path = SLICE("settings"), .text = text};
 	struct buffer diagnostics = BUFFER_EMPTY;
 	struct registry *empty;
 	int code = registry_create(&empty);

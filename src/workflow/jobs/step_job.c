@@ -56,6 +56,7 @@ const struct definition *step_job_derive(const struct definition *process, uint3
 	job->env_count = settings->env_count;
 	job->secrets = settings->secrets;
 	job->isolation = settings->isolation;
+	job->is_confined = settings->isolation.is_of_person;
 	derive_tags(settings, job, arena);
 	struct definition *definition = arena_alloc(arena, sizeof *definition);
 	*definition = *process;

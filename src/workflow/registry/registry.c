@@ -7,6 +7,7 @@
 #include "lang/parser.h"
 #include "workflow/attachments/attachment_paths.h"
 #include "workflow/check/check.h"
+#include "workflow/check/check_namespace.h"
 #include "workflow/code/declaration.h"
 #include "workflow/code/schedule.h"
 #include "workflow/compiler/compile.h"
@@ -211,10 +212,14 @@ struct slice registry_nearest(const struct registry *registry, struct slice name
 	struct suggestion suggestion;
 	struct named *named;
 	struct named *next;
-	suggestion_init(&suggestion, name);
-	HASH_ITER(hh, registry->names, named, next)
-		suggestion_try(&suggestion, named->name);
-	return suggestion.nearest;
+	size_t prefix = name_prefix(name).size;
+	suggestion_init(&suggestion, name_short(name));
+	HASH_ITER (hh, registry->names, named, next) {
+		if (names_share_namespace(named->name, name))
+			suggestion_try(&suggestion, name_short(named->name));
+	}
+	struct slice nearest = suggestion.nearest;
+	return nearest.size != 0 ? (struct slice){nearest.data - prefix, nearest.size + prefix} : nearest;
 }
 
 void registry_each_newest(const struct registry *registry, void (*each)(void *context, const struct definition *newest),
@@ -442,6 +447,8 @@ static int check_unit(struct registry *registry, uint64_t version, struct unit *
 	checker.plain_files = *plain_files;
 	checker_run(&checker, &syntax);
 	*plain_files = checker.has_plain_forms;
+	if (found.error_count == 0)
+		check_add_prefixes(&checker);
 	if (found.error_count == 0) {
 		resolve_versions(&checker);
 		bind_jobs(&checker);

@@ -11,6 +11,8 @@ struct registry;
 struct source_file {
 	struct slice path; /* as the user named it: for diagnostics; attachments are relative to its directory */
 	struct slice text;
+	/* These two are those of the unit's namespace (records/namespace.h). Only its first file needs them. */
+	struct slice prefix, person;
 };
 
 /* A file that travels with a definition. */
@@ -79,7 +81,7 @@ const struct definition *registry_override(const struct registry *registry, cons
 const struct definition *registry_find_for_call(const struct registry *registry, struct slice name, uint32_t version);
 /* The job that runs this attempt (1, 2, …) of a process with resources; see step_job.h. */
 const struct definition *registry_step_job(const struct registry *registry, const struct definition *process, uint32_t attempt);
-/* The nearest name by edit distance, for "did you mean"; empty when none is near. */
+/* The nearest name in the same namespace by edit distance, for "did you mean"; empty when none is near. */
 struct slice registry_nearest(const struct registry *registry, struct slice name);
 
 /* The attachments that files ask for with `files = […]`, without checking anything else: what a client has to send.

@@ -43,8 +43,12 @@ int registry_schedule_unit(struct registry *registry, uint64_t version, struct u
 		                 FEATURE_CODE_SCHEDULES);
 	struct definition *job = arena_alloc(&unit->arena, sizeof *job);
 	int result = schedule_read(&unit->arena, unit->source_text, job, error);
-	if (result == 0)
-		result = schedule_check_workflow(version, job, registry_find(registry, job->job->workflow, 0), error);
+	if (result != 0)
+		return result;
+	declaration_add_prefix(&unit->arena, unit->prefix, job);
+	bool is_own = names_share_namespace(job->name, job->job->workflow);
+	result = schedule_check_workflow(version, job, is_own ? registry_find(registry, job->job->workflow, 0) : NULL,
+	                                 error);
 	if (result != 0)
 		return result;
 	const struct definition *newest = registry_find(registry, job->name, 0);
@@ -53,6 +57,7 @@ int registry_schedule_unit(struct registry *registry, uint64_t version, struct u
 	bool is_same = newest != NULL && newest->fingerprint == job->fingerprint;
 	unit->since = registry_since(registry) > FEATURE_CODE_SCHEDULES ? registry_since(registry)
 	                                                                : FEATURE_CODE_SCHEDULES;
+	unit->since = unit->prefix.size != 0 ? FEATURE_NAMESPACES : unit->since;
 	declaration_complete(&unit->arena, job, newest != NULL ? newest->version + 1 : 1, unit->since);
 	registration->entries = mem_array(1, sizeof *registration->entries);
 	registration->entries[0] = (struct registered){is_same ? newest : job, !is_same};
@@ -89,6 +94,9 @@ int registry_declare_unit(struct registry *registry, uint64_t version, struct un
 	}
 	for (uint32_t i = 0; i < registration->count; i++)
 		since = declaration_has_loose_files(&definitions[i]) ? FEATURE_LOOSE_FILES : since;
+	for (uint32_t i = 0; i < registration->count; i++)
+		declaration_add_prefix(&unit->arena, unit->prefix, &definitions[i]);
+	since = unit->prefix.size != 0 ? FEATURE_NAMESPACES : since;
 	if (since > version)
 		return error_set(error, ERR_VERSION,
 		                 "plain tasks and codecs need state machine version %d; upgrade all servers first",

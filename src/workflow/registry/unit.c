@@ -1,6 +1,7 @@
 #include "workflow/registry/unit.h"
 
 #include "base/memory.h"
+#include "records/namespace.h"
 
 #include <uthash.h>
 
@@ -23,6 +24,8 @@ struct unit *unit_create(const struct source_file *files, size_t file_count)
 		size += files[i].text.size;
 	unit->sources = mem_array(file_count != 0 ? file_count : 1, sizeof *unit->sources);
 	unit->source_count = file_count;
+	unit->prefix = copy_slice(&unit->arena, file_count != 0 ? files[0].prefix : SLICE(""));
+	unit->person = copy_slice(&unit->arena, file_count != 0 ? files[0].person : SLICE(""));
 	char *texts = arena_alloc(&unit->arena, size + 1);
 	unit->source_text = (struct slice){texts, size};
 	for (size_t i = 0; i < file_count; i++) {
@@ -59,13 +62,15 @@ struct definition *unit_add_definition(struct unit *unit, enum definition_kind k
 {
 	struct definition *definition;
 	if (kind == DEFINITION_JOB) {
-		definition = mem_zero(sizeof *definition + name.size + 1);
-		definition->name = (struct slice){memcpy(definition + 1, name.data, name.size), name.size};
+		definition = mem_zero(sizeof *definition + unit->prefix.size + name.size + 1);
+		char *own = mempcpy(definition + 1, unit->prefix.data, unit->prefix.size);
+		definition->name = (struct slice){memcpy(own, name.data, name.size), name.size};
 		mem_grow(unit->jobs, unit->job_capacity, unit->job_count + 1);
 		unit->jobs[unit->job_count++] = definition;
 	} else {
 		definition = arena_alloc(&unit->arena, sizeof *definition);
-		definition->name = unit_keep(unit, name);
+		definition->name = name_without_prefix(
+			unit->prefix, name_with_prefix(&unit->arena, unit->prefix, unit_keep(unit, name)));
 	}
 	definition->kind = kind;
 	return definition;

@@ -15,6 +15,7 @@ struct unit {
 	size_t source_count;
 	struct slice source_text; /* all their texts, one after the other */
 	struct unit_text *texts;
+	struct slice prefix, person; /* as in struct source_file */
 	struct definition **jobs; /* Each is allocated with its name, so that it can outlive the unit (released.h). */
 	size_t job_count, job_capacity;
 	struct overrides *overrides; /* of the calls that were compiled */
@@ -25,7 +26,7 @@ struct unit {
 
 struct unit *unit_create(const struct source_file *files, size_t file_count);
 void unit_destroy(struct unit *unit);
-/* A new definition, of which only the kind and the name are set. */
+/* A new definition, of which only the kind and the name are set. The unit's prefix precedes the name in memory. */
 struct definition *unit_add_definition(struct unit *unit, enum definition_kind kind, struct slice name);
 /* The same bytes where they live as long as the unit: in its sources, or copied into its arena. */
 struct slice unit_keep(struct unit *unit, struct slice slice);

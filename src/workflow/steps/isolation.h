@@ -21,6 +21,7 @@ enum init_setting { INIT_OURS, INIT_IF_NEEDED /* only without an OCI runtime */,
 struct isolation_settings {
 	enum registrar registrar; /* The registry sets it; see workflow/registry/trust.h. */
 	bool trusted;
+	bool is_of_person; /* It is in the namespace of `user`, and so runs only where a personal job of that user can. */
 	struct slice user; /* empty: not set */
 	enum sandbox_setting sandbox;
 	struct slice *read_only;

@@ -3,6 +3,7 @@
 #define CLUSTERD_WORKFLOW_SECRET_USE_H
 
 #include "base/slice.h"
+#include "records/namespace.h"
 
 #include <stdint.h>
 
@@ -25,6 +26,7 @@ struct secret_uses {
 
 static inline bool user_secret_name_is_valid(struct slice name)
 {
+	name = name_short(name);
 	for (size_t i = 0; i < name.size; i++) {
 		char c = name.data[i];
 		bool word = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_';

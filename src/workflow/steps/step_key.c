@@ -382,6 +382,7 @@ const char *step_prepare_hash(const struct definition *process, struct slice arg
 		parts[i](&writer);
 		buffer_append_u64(&writer.bytes, writer.bytes.size);
 	}
+	buffer_append_slice(&writer.bytes, name_prefix(process->name));
 	if (SHA256((const unsigned char *)writer.bytes.data, writer.bytes.size, digest) == NULL)
 		abort(); /* Only a lack of memory can cause this. */
 	hex_encode(digest, PREPARE_HASH_DIGITS / 2, hash);

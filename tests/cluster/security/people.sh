@@ -133,9 +133,14 @@ needy=$(of a job run needy.flow 2>/dev/null | cut -d ' ' -f 1)
 until_true "alice's job runs" is "SELECT state FROM allocation WHERE job = $sleeper" running
 until_true "her other job fails" state_is "$failed" failed
 read -r allocation node <<<"$(value "SELECT id, node FROM allocation WHERE job = $sleeper")"
+# The second group acts only within the person's namespace.
+open=(continue_exec explain_job explain_workload members query status submit_job)
+open+=(ask await_reply cancel control delete_secret explain_instance find_file find_waiting fork inspect keep_program list_secrets
+	pause_process put_secret read_logs read_program register retry set_queue_limit signal start start_debounced start_extended
+	start_many start_with upload_program wait watch)
 for via in a c; do
 	same "through $via, only harmless requests are open" "$(run bob as_person requests "$sleeper" "$allocation" "$node" | sort | xargs)" \
-		"continue_exec explain_job explain_workload members query status submit_job"
+		"$(printf '%s\n' "${open[@]}" | sort | xargs)"
 done
 for command in "job stop $sleeper" "job pause $sleeper" "job resume $sleeper" "job priority $sleeper 1" "job wait $sleeper" \
 	"job requeue $sleeper" "job requeue $sleeper --task 0" "job stop $sleeper --task 0" \

@@ -270,6 +270,8 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO token (name, role, created_ms, identity, envelope) VALUES ('t', 'read', 1, x'00', x'00')",
 		"UPDATE token SET workflows = 'W'",
 		"UPDATE token SET keys = 'k'",
+		"UPDATE token SET namespace = 'n'",
+		"INSERT INTO namespace VALUES ('n', NULL)",
 		"INSERT INTO audit VALUES (1, 1, 't', 'a', 'o')",
 		"INSERT INTO pi_history VALUES (1, 1, 1, 'start', NULL, '{}')",
 		"INSERT INTO timer VALUES (1, 1, 1)",
@@ -376,7 +378,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 	const char *tables = "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'guard_*'"
 	                     " AND name NOT IN ('call_queue', 'call_lane', 'call_entry', 'call_indexing',"
 	                     " 'call_share', 'task_request')"; /* each server's own */
-	assert_int_equal(outside_number(fixture, tables), 90);
+	assert_int_equal(outside_number(fixture, tables), 91);
 }
 
 static void hash_does_not_depend_on_how_rows_came_there(void **state)

@@ -94,7 +94,7 @@ static int setup(void **state)
 	        "CREATE TABLE new_table (id INTEGER, name TEXT); CREATE VIEW new_view AS SELECT * FROM kv");
 	for_each("SELECT name, NULL FROM sqlite_schema WHERE type = 'table'", plant);
 	execute("COMMIT");
-	return query_reader_open_public(fixture->path, &reader, &error);
+	return query_reader_open_for(fixture->path, &(struct query_viewer){.is_public = true}, &reader, &error);
 }
 
 static int teardown(void **state)
@@ -156,7 +156,7 @@ static void exactly_the_documented_columns_are_public(void **state)
 	(void)state;
 	for_each(COLUMNS_OF("'table'"), check_shown);
 	for_each(COLUMNS_OF("'table', 'view'"), check_hidden);
-	query_reader_set_person(reader, "somebody else");
+	query_reader_set_viewer(reader, &(struct query_viewer){.is_public = true, .person = "somebody else"});
 	for_each(COLUMNS_OF("'table', 'view'"), check_hidden);
 	assert_string_equal(ask("SELECT id, new_column FROM node"), "[[1,null]]");
 	assert_string_equal(ask("SELECT * FROM new_table"), "[]");
@@ -168,17 +168,17 @@ static void a_person_reads_only_own_jobs_whole(void **state)
 	static const char errors[] =
 		"SELECT j.error, a.error, t.error FROM job AS j, allocation AS a, incomplete_task AS t";
 	(void)state;
-	query_reader_set_person(reader, "1");
+	query_reader_set_viewer(reader, &(struct query_viewer){.is_public = true, .person = "1"});
 	assert_string_equal(ask(errors), "[[\"" MARKER "\",\"" MARKER "\",\"" MARKER "\"]]");
 	/* A long pattern takes another connection. */
 	assert_string_equal(
 		ask("SELECT j.error, i.error FROM job AS j, pi_instance AS i WHERE 'a' NOT LIKE '%040d'", 0),
 		"[[\"" MARKER "\",null]]");
-	query_reader_set_person(reader, "2");
+	query_reader_set_viewer(reader, &(struct query_viewer){.is_public = true, .person = "2"});
 	assert_string_equal(ask(errors), "[[null,null,\"\"]]");
 	assert_string_equal(ask("WITH job AS (SELECT 1 AS id, '2' AS job_owner) SELECT error FROM allocation"),
 	                    "[[null]]");
-	query_reader_set_person(reader, NULL);
+	query_reader_set_viewer(reader, &(struct query_viewer){.is_public = true});
 	assert_string_equal(ask(errors), "[[null,null,\"\"]]");
 }
 
@@ -220,7 +220,8 @@ static void an_analyzed_catalog_opens(void **state)
 	(void)state;
 	execute("ANALYZE");
 	query_reader_close(reader);
-	assert_int_equal(query_reader_open_public(fixture->path, &reader, &error), 0);
+	assert_int_equal(
+		query_reader_open_for(fixture->path, &(struct query_viewer){.is_public = true}, &reader, &error), 0);
 	assert_string_equal(ask("SELECT id, args FROM job"), "[[1,null]]");
 }
 

@@ -69,8 +69,9 @@ static void file_and_import_remain_ordinary_names(void **state)
 static void import_applies_to_its_own_source_file(void **state)
 {
 	const struct source_file files[] = {
-		{SLICE("a.flow"), SLICE("process Q() -> Text\nimport File\nprocess P(f: File) -> Text")},
-		{SLICE("b.flow"), SLICE("type File = Number process R(f: File) -> Text")},
+		{.path = SLICE("a.flow"),
+	         .text = SLICE("process Q() -> Text\nimport File\nprocess P(f: File) -> Text")},
+		{.path = SLICE("b.flow"), .text = SLICE("type File = Number process R(f: File) -> Text")},
 	};
 	(void)state;
 	assert_int_not_equal(register_at(2, files, 2), 0);
@@ -144,8 +145,8 @@ static void a_directory_stands_for_its_files(void **state)
 		{SLICE("lib/../c"), SLICE(HASH ":5"), {0}},
 		{SLICE("library"), SLICE(HASH ":5"), {0}},
 	};
-	const struct source_file file = {SLICE("a.flow"),
-	                                 SLICE("process P() -> Text { exec = [\"a\"] files = [\"lib\"] }")};
+	const struct source_file file = {.path = SLICE("a.flow"),
+	                                 .text = SLICE("process P() -> Text { exec = [\"a\"] files = [\"lib\"] }")};
 	(void)state;
 	fixture.attachments = attachments;
 	fixture.attachment_count = 4;

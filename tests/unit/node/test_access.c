@@ -118,8 +118,8 @@ static int set_up(void **state)
 		assert_int_equal(create_token(world, token_role_name(role), token_role_name(role), 0), 0);
 		assert_true(log_in(world, role, token_role_name(role)));
 	}
-	node_add_task_credential(fixture->node, &task, ALLOCATION, TOKEN_ROLE_TASK);
-	node_add_task_credential(fixture->node, &step, 0, TOKEN_ROLE_TASK);
+	node_add_task_credential(fixture->node, &task, ALLOCATION, SLICE("job"), TOKEN_ROLE_TASK);
+	node_add_task_credential(fixture->node, &step, 0, SLICE("job"), TOKEN_ROLE_TASK);
 	assert_true(log_in(world, TASK, "task") && log_in(world, STEP, "step"));
 	assert_false(log_in(world, UNKNOWN, "unknown"));
 	return 0;

@@ -20,7 +20,7 @@ void registry_fixture_finish(struct registry_fixture *fixture)
 
 int registry_fixture_register(struct registry_fixture *fixture, const char *source, bool dry_run)
 {
-	struct source_file file = {SLICE("t.flow"), slice_of(source)};
+	struct source_file file = {.path = SLICE("t.flow"), .text = slice_of(source)};
 	struct registration registration;
 	buffer_clear(&fixture->text);
 	int code = registry_register(fixture->registry, &file, 1, fixture->attachments, fixture->attachment_count, dry_run,

@@ -32,7 +32,7 @@ static int end(void **state)
 
 static int declare_at(uint64_t version, const char *json, const struct definition **ret_definition)
 {
-	const struct source_file file = {SLICE(DECLARATION_PATH), slice_of(json)};
+	const struct source_file file = {.path = SLICE(DECLARATION_PATH), .text = slice_of(json)};
 	struct registration registration;
 	struct error error;
 	int code = registry_register_at(registry, version, &file, 1, NULL, 0, false, &registration, NULL, &error);
@@ -180,7 +180,7 @@ static void unreadable_fields_are_ignored_from_their_version_on(void **state)
 
 static const struct definition *register_flow(const char *text)
 {
-	const struct source_file file = {SLICE("w.flow"), slice_of(text)};
+	const struct source_file file = {.path = SLICE("w.flow"), .text = slice_of(text)};
 	struct registration registration;
 	struct error error;
 	if (registry_register(registry, &file, 1, NULL, 0, false, &registration, NULL, &error) != 0)

@@ -259,7 +259,7 @@ static void an_older_cluster_refuses_them_and_gets_no_new_warning(void **state)
 	};
 	(void)state;
 	for (size_t i = 0; i < COUNT(examples); i++) {
-		const struct source_file file = {SLICE("t.flow"), slice_of(examples[i].source)};
+		const struct source_file file = {.path = SLICE("t.flow"), .text = slice_of(examples[i].source)};
 		struct registration registration = {.count = 0};
 		buffer_clear(&text);
 		int code = registry_register_at(fixture.registry, 3, &file, 1, NULL, 0, true, &registration, &text,

@@ -99,7 +99,7 @@ static void invalid_settings_are_refused(void **state)
 /* Returns the version that the first definition has afterwards, or NULL if the registration is refused. */
 static const struct definition *registered_by(enum registrar registrar, const char *source)
 {
-	const struct source_file file = {SLICE("a.flow"), slice_of(source)};
+	const struct source_file file = {.path = SLICE("a.flow"), .text = slice_of(source)};
 	struct registration registration;
 	struct error error;
 	if (registry_register_as(fixture.registry, MACHINE_VERSION, false, registrar, &file, 1, NULL, 0, false,

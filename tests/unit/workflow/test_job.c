@@ -83,7 +83,7 @@ static void new_file_makes_a_new_version(void **state)
 	(void)state;
 	struct attachment attachment = {SLICE("run.sh"), SLICE("00112233445566778899aabbccddeeff"), {0}};
 	const char *source = "job j { exec = [\"./run.sh\"] files = [\"run.sh\"] }";
-	struct source_file file = {SLICE("t.flow"), slice_of(source)};
+	struct source_file file = {.path = SLICE("t.flow"), .text = slice_of(source)};
 	struct buffer paths = BUFFER_EMPTY;
 	fixture.attachments = &attachment;
 	fixture.attachment_count = 1;

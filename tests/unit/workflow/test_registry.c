@@ -287,8 +287,8 @@ static void files_of_a_unit_see_one_another(void **state)
 {
 	(void)state;
 	const struct source_file files[] = {
-		{SLICE("a.flow"), SLICE("workflow W(x: T) -> Y { P(x) }")},
-		{SLICE("b.flow"), SLICE("type T = Text\nprocess P(x: T) -> Y")},
+		{.path = SLICE("a.flow"), .text = SLICE("workflow W(x: T) -> Y { P(x) }")},
+		{.path = SLICE("b.flow"), .text = SLICE("type T = Text\nprocess P(x: T) -> Y")},
 	};
 	struct registration registration;
 	assert_int_equal(registry_register(fixture.registry, files, 2, NULL, 0, false, &registration, NULL, NULL), 0);
@@ -304,8 +304,8 @@ static void too_large_a_unit_is_refused(void **state)
 	char *large = mem_alloc(REGISTRY_SOURCE_SIZE_MAX + 1);
 	memset(large, ' ', REGISTRY_SOURCE_SIZE_MAX + 1);
 	const struct source_file files[] = {
-		{SLICE("a.flow"), SLICE("#")},
-		{SLICE("b.flow"), {large, REGISTRY_SOURCE_SIZE_MAX}},
+		{.path = SLICE("a.flow"), .text = SLICE("#")},
+		{.path = SLICE("b.flow"), .text = {large, REGISTRY_SOURCE_SIZE_MAX}},
 	};
 	struct registration registration;
 	struct buffer paths = BUFFER_EMPTY;
@@ -325,9 +325,10 @@ static void attachments_are_listed_once(void **state)
 {
 	(void)state;
 	const struct source_file files[] = {
-		{SLICE("a.flow"), SLICE("process P(x: X) -> Y { files = [\"a.sh\", \"lib/b\\u002esh\"] }\n"
-	                                "workflow W(x: Nonsense) -> Y { Missing(x) }")},
-		{SLICE("b.flow"), SLICE("process Q = P { files = [\"a.sh\", \"../up\", 3] }")},
+		{.path = SLICE("a.flow"),
+	         .text = SLICE("process P(x: X) -> Y { files = [\"a.sh\", \"lib/b\\u002esh\"] }\n"
+	                       "workflow W(x: Nonsense) -> Y { Missing(x) }")},
+		{.path = SLICE("b.flow"), .text = SLICE("process Q = P { files = [\"a.sh\", \"../up\", 3] }")},
 	};
 	struct buffer paths = BUFFER_EMPTY;
 	assert_int_equal(registry_attachments(files, 2, &paths, NULL, NULL), 0);
@@ -339,7 +340,7 @@ static void attachments_are_listed_once(void **state)
 static void attachments_need_a_source_that_parses(void **state)
 {
 	(void)state;
-	const struct source_file file = {SLICE("a.flow"), SLICE("process P(x: X -> Y")};
+	const struct source_file file = {.path = SLICE("a.flow"), .text = SLICE("process P(x: X -> Y")};
 	struct buffer paths = BUFFER_EMPTY;
 	struct buffer diagnostics = BUFFER_EMPTY;
 	assert_int_equal(registry_attachments(&file, 1, &paths, &diagnostics, &fixture.error), ERR_INVALID);
@@ -416,7 +417,7 @@ static void released_unit_keeps_versions_as_they_were(void **state)
 
 	registry_fixture_finish(&fixture);
 	registry_fixture_init(&fixture);
-	const struct source_file released = {SLICE(RELEASED_PATH), buffer_slice(&line)};
+	const struct source_file released = {.path = SLICE(RELEASED_PATH), .text = buffer_slice(&line)};
 	struct registration refused;
 	assert_int_equal(registry_register(fixture.registry, &released, 1, NULL, 0, true, &refused, NULL, NULL), ERR_INVALID);
 	assert_true(registry_load_released(fixture.registry, &released, 1));

@@ -32,7 +32,7 @@ static int teardown(void **state)
 
 static int register_at(uint64_t version, const char *source)
 {
-	struct source_file file = {SLICE("t.flow"), slice_of(source)};
+	struct source_file file = {.path = SLICE("t.flow"), .text = slice_of(source)};
 	struct registration registration;
 	buffer_clear(&fixture.text);
 	int code = registry_register_at(fixture.registry, version, &file, 1, NULL, 0, false, &registration,

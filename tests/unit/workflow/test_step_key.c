@@ -36,8 +36,8 @@ static const struct definition *process_of(const char *source, const char *scrip
 	char *text = mem_format("import File\n%s", source);
 	struct registration registration;
 	buffer_clear(&diagnostics);
-	int code = registry_register(registry, &(struct source_file){SLICE("a.flow"), slice_of(text)}, 1, attachments,
-	                             4, false, &registration, &diagnostics, &(struct error){0});
+	int code = registry_register(registry, &(struct source_file){.path = SLICE("a.flow"), .text = slice_of(text)},
+	                             1, attachments, 4, false, &registration, &diagnostics, &(struct error){0});
 	mem_free(text);
 	if (code != 0)
 		return NULL;

@@ -1,11 +1,13 @@
 /* The commands listed under "Tokens and audit". Help, completion and the manual are generated from this table. */
 #include "command.h"
 
+#include "namespaces.h"
+
 static const struct command_line commands[] = {
 	{
 		.words = "token create",
 		.usage = "NAME --role ROLE",
-		.summary = "create a token and print it; it cannot be shown again",
+		.summary = "create a token and print it once; in a namespace, it is confined to that",
 		.example = "clusterctl token create prometheus --role read",
 		.values_min = 1,
 		.values_max = 1,
@@ -38,6 +40,22 @@ static const struct command_line commands[] = {
 		.values_max = 1,
 		.flags = {{"--links", NULL, NULL, "also revoke the links that it has created"}},
 		.run = run_token_revoke,
+	},
+	{
+		.words = "namespace list",
+		.usage = "",
+		.summary = "list the namespaces; the first write to one creates it",
+		.example = "clusterctl namespace list",
+		.run = run_namespace_list,
+	},
+	{
+		.words = "namespace delete",
+		.usage = "NAME",
+		.summary = "delete a namespace that has no active jobs, instances, keys, secrets, volumes or tokens",
+		.example = "clusterctl namespace delete staging",
+		.values_min = 1,
+		.values_max = 1,
+		.run = run_namespace_delete,
 	},
 	{
 		.words = "link create",

@@ -70,10 +70,17 @@ static int delete_volumes(struct compose *compose, bool only_checks)
 	for (size_t i = 0; i < cells.count; i += 5) {
 		bool keeps = strcmp(cells.all[i], "all-jobs") == 0 &&
 		             !compose_words_have(&compose->project.volumes, cells.all[i + 1]);
+		struct compose_words others = {0};
+		if (!keeps && strcmp(cells.all[i], "all-jobs") == 0 &&
+		    compose_query(compose, PROJECT_OTHER_USER, cells.all[i + 1], &others) != EXIT_DONE)
+			return EXIT_FAILED;
+		keeps = keeps || others.count != 0;
 		if (only_checks && !keeps && code == EXIT_DONE && (code = check_role(compose)) == EXIT_DONE)
 			code = check_node(compose, (const char *const *)cells.all + i);
 		if (keeps && !only_checks)
-			fprintf(stderr, "volume %s %s: kept\n", cells.all[i], cells.all[i + 1]);
+			fprintf(stderr, "volume %s %s: kept%s%s\n", cells.all[i], cells.all[i + 1],
+			        others.count != 0 ? ", because it is mounted by the project " : "",
+			        others.count != 0 ? others.all[0] : "");
 		if (keeps || only_checks)
 			continue;
 		int result = call_command(compose->context, "volume delete",

@@ -219,7 +219,7 @@ int compose_stage(struct compose *compose, const char *directory)
 /* The paths in the stage that the text names, except for the generated ones. */
 static int find_named(struct compose *compose, struct slice text, struct compose_words *ret_paths)
 {
-	struct source_file source = {SLICE(COMPOSE_FLOW), text};
+	struct source_file source = {.path = SLICE(COMPOSE_FLOW), .text = text};
 	struct buffer names = BUFFER_EMPTY;
 	struct buffer diagnostics = BUFFER_EMPTY;
 	const char *generated = compose_path_clean(&compose->arena, compose->stage, COMPOSE_GENERATED);

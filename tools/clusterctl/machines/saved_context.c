@@ -25,8 +25,8 @@
 #define FILE_SIZE_MAX (1 << 20)
 #define SUFFIX ".json"
 
-static const char *const field_names[SAVED_FIELDS] = {"address", "url",     "machines",  "token",
-                                                      "ca",      "cluster", "cluster_id"};
+static const char *const field_names[SAVED_FIELDS] = {"address", "url",     "machines",   "token",
+                                                      "ca",      "cluster", "cluster_id", "namespace"};
 
 /* Returns a path to free, or NULL after printing why there is none. */
 static char *find_directory(void)
@@ -59,7 +59,7 @@ int saved_context_load(const char *name, bool to_change, struct arena *arena, st
 {
 	struct buffer text = BUFFER_EMPTY;
 	struct error error;
-	if (!user_secret_name_is_valid(slice_of(name)))
+	if (!user_secret_name_is_valid(slice_of(name)) || strchr(name, '~') != NULL)
 		return FAIL_WITH(EXIT_USAGE, "the name of a context has " USER_SECRET_NAME_RULE);
 	char *directory = find_directory();
 	if (directory == NULL)
@@ -122,6 +122,7 @@ int saved_context_apply(struct context *context, struct arena *arena)
 	}
 	context->address = saved.fields[SAVED_ADDRESS];
 	context->address_is_default = false;
+	context->namespace = saved.fields[SAVED_NAMESPACE];
 	context->cluster = saved.fields[SAVED_CLUSTER_ID][0] != '\0' ? saved.fields[SAVED_CLUSTER_ID] : NULL;
 	if (context->token == NULL)
 		context->token = saved.fields[SAVED_TOKEN];
@@ -146,6 +147,11 @@ static int set_fields(const struct arguments *arguments, struct arena *arena, co
 	const char *token = flag_value(arguments, "--token-file");
 	const char *ca = flag_value(arguments, "--ca-file");
 	const char *cluster = flag_value(arguments, "--cluster");
+	const char *namespace = flag_value(arguments, "--namespace");
+	struct error error;
+	if (namespace != NULL && namespace[0] != '\0' && namespace_check(slice_of(namespace), &error) != 0)
+		return FAIL_WITH(EXIT_USAGE, "%s", error.text);
+	fields[SAVED_NAMESPACE] = namespace != NULL ? namespace : fields[SAVED_NAMESPACE];
 	if (cluster != NULL && cluster[0] != '\0' && !cluster_id_is_valid(cluster))
 		return FAIL_WITH(EXIT_USAGE, "--cluster takes " CLUSTER_ID_RULE);
 	if (address != NULL && strstr(address, "://") != NULL)

@@ -18,6 +18,7 @@ enum saved_field {
 	SAVED_CLUSTER, /* its id, or a random text until `machine add` has created it */
 	/* The id that clients insist on. It is separate, because a restore by release 0.5 left the one above outdated. */
 	SAVED_CLUSTER_ID,
+	SAVED_NAMESPACE,
 	SAVED_FIELDS
 };
 

@@ -62,8 +62,8 @@ static void add_text(struct parcel *parcel, const char *path, struct slice text)
 	file->path = arena_string(&parcel->arena, slice_of(path));
 	file->text.data = (uint8_t *)arena_string(&parcel->arena, text);
 	file->text.len = text.size;
-	parcel->sources[parcel->message.n_files] =
-		(struct source_file){slice_of(file->path), {(const char *)file->text.data, text.size}};
+	parcel->sources[parcel->message.n_files] = (struct source_file){
+		.path = slice_of(file->path), .text = {(const char *)file->text.data, text.size}};
 	parcel->message.files[parcel->message.n_files++] = file;
 }
 

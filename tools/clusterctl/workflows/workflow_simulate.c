@@ -163,7 +163,7 @@ int run_workflow_simulate(struct context *context, const struct arguments *argum
 	if (code == 0 && read_source_file(arguments->values[0], REGISTRY_SOURCE_SIZE_MAX, &text, &context->error) != 0)
 		code = report(context);
 	if (code == 0) {
-		const struct source_file file = {slice_of(arguments->values[0]), buffer_slice(&text)};
+		const struct source_file file = {.path = slice_of(arguments->values[0]), .text = buffer_slice(&text)};
 		options.files = &file;
 		options.file_count = 1;
 		code = with_scratch_catalog(context, simulate, &(struct simulation_request){&options, format});

@@ -88,7 +88,7 @@ def get_worker(queues: Collection[str] = (), processes: int | None = None) -> Wo
     client = _client(surroundings.current() is not None)
     if os.environ.get("CLUSTERD_BUILD"):  # Only the token from its node lets a deployed worker serve its job.
         given = arguments_of("CLIENT")
-        client = Client(**{name: given[name] for name in given.keys() - {"urls", "token", "data_dir"}})
+        client = Client(**{name: given[name] for name in given.keys() - {"urls", "token", "data_dir", "namespace"}})
     worker = Worker(client, **{**arguments_of("WORKER"), **({} if processes is None else {"processes": processes})})
     imported = [name for name in (getattr(settings, "ROOT_URLCONF", ""), *modules) if name in sys.modules]
     worker._loader = functools.partial(_load_in_child, imported)

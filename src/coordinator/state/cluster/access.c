@@ -48,6 +48,7 @@ static int create_token(struct machine *machine, const struct token_search *sear
 		.workflows = to_slice(command->token->workflows),
 		.keys = to_slice(command->token->keys),
 		.unix_user = to_slice(command->token->user),
+		.namespace = to_slice(command->token->namespace_name),
 	};
 	if (search->is_taken) {
 		*ret_answer = answer_error(ERR_EXISTS, "token %.*s already exists; revoke it, or choose another name",

@@ -686,6 +686,8 @@ int code_take_answer(struct machine *machine, struct call *activation, const Log
 	} else {
 		if (attempt_number(returned->attempt) > 1)
 			state->maybe_begun_below = state->is.next_ref + answer.count;
+		for (uint32_t i = 0; i < answer.count; i++)
+			command_add_prefix(&arena, activation->owner, &answer.commands[i]);
 		code = apply_answer(machine, state, &answer, to_slice(returned->metadata), error);
 		arena_finish(&arena);
 		return code;

@@ -211,4 +211,9 @@ int journal_signal(struct machine *machine, struct call *wait, struct slice name
                    struct text *take_value);
 int journal_raise_cancel(struct machine *machine, struct code_state *state);
 
+/* code_namespace.c. The second sets `why` if the operation would reach into another namespace. */
+void command_add_prefix(struct arena *arena, const struct running *running, struct code_command *command);
+int operation_check_namespace(struct machine *machine, const struct call *call, const struct code_command *command,
+                              struct error *why);
+
 #endif

@@ -262,7 +262,7 @@ static void write_interrupted(const struct running *running, struct json_writer 
 		if (!any)
 			json_begin_array(detail, "interrupted");
 		any = true;
-		json_write_slice(detail, NULL, call->name);
+		json_write_slice(detail, NULL, name_without_prefix(name_prefix(running->workflow->name), call->name));
 	}
 	if (any)
 		json_end_array(detail);
@@ -288,6 +288,7 @@ int journal_raise_cancel(struct machine *machine, struct code_state *state)
 
 struct page {
 	uint64_t id;
+	struct slice prefix; /* of the instance's namespace */
 	struct code_numbers numbers;
 	struct json_writer json;
 	size_t end; /* of the buffer, at which the page is full */
@@ -357,7 +358,9 @@ static bool add_row(void *context, const struct catalog_journal_row *row)
 		entry_begin(&page->json, row->seq, row->time_ms, "operation");
 		json_write_uint(&page->json, "ref", row->ref);
 		json_write_string(&page->json, "op", code_op_names[operation_of_kind(row->kind)]);
-		json_write_slice(&page->json, "name", row->name);
+		bool names_definition = slice_is(row->kind, "process") || slice_is(row->kind, "child");
+		json_write_slice(&page->json, "name",
+		                 name_without_prefix(names_definition ? page->prefix : SLICE(""), row->name));
 		if (cancelled && row->step != 0)
 			json_write_bool(&page->json, "cancelled", true);
 		if (slice_is(row->kind, "signal") && row->detail.size != 0)
@@ -392,6 +395,7 @@ static int find_journal(struct machine *machine, struct page *page, struct catal
 		return error_set(error, ERR_INVALID,
 		                 "%.*s is defined in a .flow file, so workflow %" PRIu64 " has no journal",
 		                 SLICE_ARGS(ret_row->process), page->id);
+	page->prefix = name_prefix(workflow->name);
 	if (found == 0)
 		page->numbers = (struct code_numbers){.first_ref = 1,
 		                                      .start_seq = FIRST_START_SEQ,

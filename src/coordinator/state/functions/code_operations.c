@@ -66,7 +66,11 @@ int operation_refuse(struct machine *machine, struct call *call, const struct er
 	                    : why->code == ERR_LIMIT   ? "limit"
 	                    : why->code == ERR_TYPE    ? "type"
 	                                               : "error";
-	return code_call_failed(machine, call, cause, slice_of(why->text), SLICE(""));
+	struct buffer text = BUFFER_EMPTY;
+	namespace_omit(name_prefix(call->owner->workflow->name), slice_of(why->text), &text);
+	int code = code_call_failed(machine, call, cause, slice_of(buffer_string(&text)), SLICE(""));
+	buffer_finish(&text);
+	return code;
 }
 
 int value_check_size(const struct machine *machine, const char *what, struct slice value, struct error *why)
@@ -257,6 +261,11 @@ static int begin_wait(struct machine *machine, struct call *call, const struct c
 
 int operation_begin(struct machine *machine, struct call *call, const struct code_command *command, struct error *error)
 {
+	struct error why;
+	why.code = 0;
+	int code = command->op == CODE_RUN ? 0 : operation_check_namespace(machine, call, command, &why);
+	if (code != 0 || why.code != 0)
+		return code_catalog_error(machine, code != 0 ? code : operation_refuse(machine, call, &why), error);
 	switch (command->op) {
 	case CODE_RUN:
 		return code_catalog_error(machine, begin_run(machine, call, command), error);

@@ -226,6 +226,8 @@ static int reopen(struct machine *machine, struct running *running, struct arena
 			error_set(&why, ERR_LIMIT, "its arguments were larger than the setting value_max allowed");
 		return code_catalog_error(machine, operation_refuse(machine, call, &why), error);
 	}
+	if (command.op >= CODE_START) /* Its row has the command as the worker has written it. */
+		command_add_prefix(arena, running, &command);
 	call->args = text_create(row->args);
 	if (call->kind == INSTANCE_CALL_PROCESS) {
 		call->attempt = row->attempt;

@@ -32,7 +32,7 @@ static void add_if_process(void *callees, const struct definition *newest)
 /* A variant usually runs the program of its base, so it counts. */
 static bool is_or_varies(const struct definition *process, struct slice name)
 {
-	while (process != NULL && !slice_equal(process->name, name)) {
+	while (process != NULL && !slice_equal(name_short(process->name), name)) {
 		const struct definition *base = NULL;
 		for (uint32_t i = 0; i < process->bound_count; i++)
 			base = process->bound[i]->kind == DEFINITION_PROCESS ? process->bound[i] : base;
@@ -52,7 +52,8 @@ static int write_rerun(const struct definition *workflow, const struct callees *
 		struct slice name = {list, strcspn(list, ", ")};
 		bool found = false;
 		for (size_t i = 0; i < callees->count; i++) {
-			if (!is_or_varies(callees->all[i], name))
+			if (!names_share_namespace(callees->all[i]->name, workflow->name) ||
+			    !is_or_varies(callees->all[i], name))
 				continue;
 			found = true;
 			if (name_map_add(&written, callees->all[i]->name, list))

@@ -64,6 +64,47 @@ static void add_route(struct survey *survey, const struct claim *job, const stru
 	              SLICE_ARGS(older->definition->name));
 }
 
+static bool host_covers(struct slice pattern, struct slice host)
+{
+	size_t size = pattern.size - 1;
+	return slice_equal(pattern, host) || (pattern.data[0] == '*' && host.size > size &&
+	                                      memcmp(host.data + host.size - size, pattern.data + 1, size) == 0);
+}
+
+/* A route without a host serves only the hosts that no route names, so it overlaps none. */
+static bool hosts_overlap(struct slice one, struct slice other)
+{
+	struct buffer left = BUFFER_EMPTY, right = BUFFER_EMPTY;
+	route_normal_host(one, &left);
+	route_normal_host(other, &right);
+	bool overlap = left.size != 0 && right.size != 0 &&
+	               (host_covers(buffer_slice(&left), buffer_slice(&right)) ||
+	                host_covers(buffer_slice(&right), buffer_slice(&left)));
+	buffer_finish(&left);
+	buffer_finish(&right);
+	return overlap;
+}
+
+int routes_check_hosts(const struct machine *machine, const struct definition *definition, struct error *error)
+{
+	const struct job_settings *own = definition->job;
+	for (const struct job *job = own->route_count > 0 ? machine_jobs(machine) : NULL; job != NULL;
+	     job = job->hh.next) {
+		const struct job_settings *other = job->definition->job;
+		if (job->state == JOB_STOPPING || names_share_namespace(job->definition->name, definition->name))
+			continue;
+		for (uint32_t i = 0; i < own->route_count * other->route_count; i++) {
+			struct slice host = own->routes[i / other->route_count].host;
+			if (hosts_overlap(host, other->routes[i % other->route_count].host))
+				return error_set(error, ERR_CONFLICT,
+				                 "the host %.*s of job %.*s overlaps a route of another namespace; "
+				                 "choose another host",
+				                 SLICE_ARGS(host), SLICE_ARGS(definition->name));
+		}
+	}
+	return 0;
+}
+
 /* With an empty `job`, the key is that of the first job which has the name. */
 static void set_name_key(struct survey *survey, struct slice job, struct slice network, struct slice name)
 {
@@ -93,7 +134,7 @@ static void add_job(struct survey *survey, struct claim job, bool stops)
 		add_route(survey, &job, &settings->routes[i]);
 	for (uint32_t i = 0; i < settings->networks.count; i++) {
 		job.network = settings->networks.all[i].name;
-		add_names(survey, job, &job.definition->name, 1);
+		add_names(survey, job, (struct slice[]){name_short(job.definition->name)}, 1);
 		add_names(survey, job, settings->networks.aliases, settings->networks.alias_count);
 		add_names(survey, job, settings->networks.all[i].aliases, settings->networks.all[i].alias_count);
 	}
@@ -103,7 +144,7 @@ static void add_job(struct survey *survey, struct claim job, bool stops)
 static bool warn_of_name(struct survey *survey, const struct definition *client, const struct claim *one)
 {
 	const struct job_networks *networks = &client->job->networks;
-	set_name_key(survey, client->name, one->network, client->name);
+	set_name_key(survey, client->name, one->network, name_short(client->name));
 	if (one->definition == client || find(survey, survey->names) == NULL)
 		return false;
 	for (uint32_t i = 0; i < networks->count; i++) {

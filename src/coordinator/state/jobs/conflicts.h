@@ -14,4 +14,7 @@ struct job_intent {
 void jobs_warn_of_conflicts(const struct machine *machine, const struct job_intent *intents, size_t count,
                             struct buffer *warnings);
 
+/* Host names are global. Returns ERR_CONFLICT if a route's host overlaps one of an active job in another namespace. */
+int routes_check_hosts(const struct machine *machine, const struct definition *definition, struct error *error);
+
 #endif

@@ -8,7 +8,8 @@
 static int start_or_update(struct machine *machine, const struct definition *job, struct buffer *warnings)
 {
 	const Log__SourceFile file = LOG_SOURCE_FILE(.path = BYTES(SCHEDULE_PATH), .text = to_bytes(job->source));
-	const Log__Entry run = ENTRY_REGISTER(.files = LOG_ONE(&file), .n_files = 1, .run_jobs = true);
+	const Log__Entry run = LOG_ENTRY(BODY_REGISTER(.files = LOG_ONE(&file), .n_files = 1, .run_jobs = true),
+	                                 .prefix = to_bytes(name_prefix(job->name)));
 	struct answer answer = {0};
 	int code = apply_run_jobs(machine, &run, &answer);
 	if (code == 0 && answer.code != 0)

@@ -26,9 +26,11 @@ static struct build_name *name_find(const struct build_declaration *declaration,
 	return found;
 }
 
+/* The table has the names as the worker has written them. */
 const struct build_name *build_name(const struct build *build, struct slice name)
 {
-	return name_find(build->declaration, name);
+	return names_share_namespace(build->definition->name, name) ? name_find(build->declaration, name_short(name))
+	                                                            : NULL;
 }
 
 void build_declaration_destroy(struct build_declaration *declaration)
@@ -169,6 +171,7 @@ int build_declaration_read(const struct build *build, uint64_t version, struct s
 		struct build_name *name = arena_alloc(&declaration->arena, sizeof *name);
 		*name = (struct build_name){.declared = &definitions[i], .build = build};
 		HASH_ADD_KEYPTR(hh, declaration->names, definitions[i].name.data, definitions[i].name.size, name);
+		declaration_add_prefix(&declaration->arena, name_prefix(build->definition->name), &definitions[i]);
 	}
 	if (code == 0)
 		code = read_pinned(declaration, pinned, error);
@@ -335,7 +338,9 @@ int builds_check_registration(const struct machine *machine, const struct regist
 static int check_registrable(const struct machine *machine, const struct build *build,
                              const struct build_declaration *declaration, struct error *error)
 {
-	const struct source_file file = {SLICE(DECLARATION_PATH), declaration->registered};
+	const struct source_file file = {.path = SLICE(DECLARATION_PATH),
+	                                 .text = declaration->registered,
+	                                 .prefix = name_prefix(build->definition->name)};
 	struct registration registration;
 	int code = check_owners(machine, build, declaration, error);
 	if (code == 0)
@@ -449,7 +454,8 @@ int build_register(struct machine *machine, const struct build *build, struct er
 {
 	const Log__SourceFile file = LOG_SOURCE_FILE(.path = BYTES(DECLARATION_PATH),
 	                                             .text = to_bytes(build->declaration->registered));
-	const Log__Entry command = ENTRY_REGISTER(.files = LOG_ONE(&file), .n_files = 1);
+	const Log__Entry command = LOG_ENTRY(BODY_REGISTER(.files = LOG_ONE(&file), .n_files = 1),
+	                                     .prefix = to_bytes(name_prefix(build->definition->name)));
 	struct answer answer = {0};
 	if (check_owners(machine, build, build->declaration, refusal) != 0)
 		return 0;

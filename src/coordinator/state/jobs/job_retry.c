@@ -146,7 +146,7 @@ static int register_changed(struct machine *machine, const Log__JobControl *cont
 	struct registration registration;
 	struct answer answer = {0};
 	int code = 0;
-	buffer_format(&text, "job %.*s {\n", SLICE_ARGS(name));
+	buffer_format(&text, "job %.*s {\n", SLICE_ARGS(name_short(name)));
 	if ((*definition)->job->program.path.size == 0 || newest->kind != DEFINITION_JOB ||
 	    newest->job->program.path.size == 0)
 		error_set(refusal, ERR_INVALID,

@@ -349,6 +349,8 @@ int job_check_run(const struct machine *machine, const struct definition *defini
 		                 "`)",
 		                 SLICE_ARGS(name), job_type_name(job_kind(runs)),
 		                 job_type_name(job_declared_type(definition->job)), runs->id);
+	if (routes_check_hosts(machine, definition, error) != 0)
+		return ERR_CONFLICT;
 	int code = job_default_args(definition, &args, &missing);
 	buffer_finish(&args);
 	if (code == 0)
@@ -574,7 +576,7 @@ static int delete_options_key(struct machine *machine, uint64_t id)
 	struct buffer key = BUFFER_EMPTY;
 	struct catalog_key before = {0};
 	int code = catalog_job_run_read(machine->catalog, id, &run);
-	buffer_format(&key, JOB_OPTIONS_KEY "%s", buffer_string(&run.name));
+	namespace_key_of_job(JOB_OPTIONS_KEY, slice_of(buffer_string(&run.name)), &key);
 	if (code == 0 && !run.is_part && job_named(machine, buffer_slice(&run.name)) == NULL)
 		code = key_stat(machine, buffer_slice(&key), &before);
 	if (before.version != 0 && (code = key_remove(machine, buffer_slice(&key), &before)) == 0)

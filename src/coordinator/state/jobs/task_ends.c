@@ -8,16 +8,20 @@ int jobs_key_removed(struct machine *machine, struct slice key)
 	const size_t size = strlen(JOB_ATTACHED_KEY);
 	struct job *job;
 	struct job *next;
-	if (key.size <= size || memcmp(key.data, JOB_ATTACHED_KEY, size) != 0)
+	struct slice prefix = name_prefix(key);
+	key = name_short(key);
+	if (key.size <= size || memcmp(key.data, JOB_ATTACHED_KEY, size) != 0 ||
+	    name_prefix((struct slice){key.data + size, key.size - size}).size != 0)
 		return 0;
-	struct text *name = text_create((struct slice){key.data + size, key.size - size}); /* the key may be scratch */
+	struct buffer name = BUFFER_EMPTY; /* the key may be scratch */
+	buffer_format(&name, "%.*s%.*s", SLICE_ARGS(prefix), (int)(key.size - size), key.data + size);
 	int code = 0;
 	HASH_ITER (hh, machine->jobs, job, next) {
 		if (code == 0 && job->definition->job->attached && job->state != JOB_STOPPING &&
-		    slice_equal(job->definition->name, text_slice(name)))
+		    slice_equal(job->definition->name, buffer_slice(&name)))
 			code = job_stop(machine, job, text_create(SLICE("its client is gone")));
 	}
-	text_release(name);
+	buffer_finish(&name);
 	return code;
 }
 

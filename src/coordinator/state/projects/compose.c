@@ -3,6 +3,7 @@
 
 #include "base/json_writer.h"
 #include "catalog/tables/jobs/job_history.h"
+#include "catalog/tables/namespaces.h"
 #include "coordinator/state/cluster/secrets.h"
 #include "coordinator/state/jobs/job_verdicts.h"
 #include "coordinator/state/jobs/task_ends.h"
@@ -16,7 +17,7 @@
 bool project_names_have(const ProtobufCBinaryData *names, size_t count, struct slice name)
 {
 	for (size_t i = 0; i < count; i++) {
-		if (slice_equal(to_slice(names[i]), name))
+		if (slice_equal(to_slice(names[i]), name) || slice_equal(to_slice(names[i]), name_short(name)))
 			return true;
 	}
 	return false;
@@ -292,7 +293,7 @@ static bool uses_secret(const struct definition *definition, struct slice name)
 	return false;
 }
 
-/* Secrets belong to the whole cluster, so a misspelt name could replace that of another application. */
+/* Secrets belong to the whole namespace, so a misspelt name could replace that of another application. */
 static int check_secret(const struct plan *plan, const struct registration *trial, struct slice name,
                         struct error *refusal)
 {
@@ -314,6 +315,21 @@ static int check_secret(const struct plan *plan, const struct registration *tria
 	                 SLICE_ARGS(example));
 }
 
+/* A volume that the project has declared before is already shared, and stays so. */
+static int check_own_volumes(const struct plan *plan, struct error *refusal)
+{
+	struct buffer found = BUFFER_EMPTY;
+	if (plan->machine->version >= FEATURE_NAMESPACES && plan->change->volumes.len > strlen("[]") &&
+	    catalog_project_find_shared_volume(plan->machine->catalog, plan->project->name,
+	                                       to_slice(plan->change->volumes), &found) == 1)
+		error_set(refusal, ERR_CONFLICT,
+		          "the volume %s; to share it, mark it `external`, or else give it another name or use a "
+		          "namespace",
+		          buffer_string(&found));
+	buffer_finish(&found);
+	return refusal->code;
+}
+
 static int check_up(struct plan *plan, struct error *refusal)
 {
 	struct registration trial = {0};
@@ -328,8 +344,8 @@ static int check_up(struct plan *plan, struct error *refusal)
 	if (secrets > USER_SECRETS_MAX)
 		return error_set(refusal, ERR_LIMIT, "the cluster would exceed its limit of %d secrets; delete some",
 		                 USER_SECRETS_MAX);
-	if (plan->command->register_->n_files == 0)
-		return 0;
+	if (check_own_volumes(plan, refusal) != 0 || plan->command->register_->n_files == 0)
+		return refusal->code;
 	int code = register_command(plan->machine, plan->command, true, &trial, NULL, refusal);
 	if (code != 0)
 		return code;

@@ -39,7 +39,7 @@ int project_note_awaited(struct machine *machine, struct project *project, const
 		     row.undo))
 			continue;
 		struct slice asked = json_get(to_slice(change->awaited),
-		                              arena_string(&project->arena, service->job_name));
+		                              arena_string(&project->arena, name_short(service->job_name)));
 		row = (struct catalog_awaited){bounded(asked, "grace_ms"), bounded(asked, "interval_ms"),
 		                               bounded(asked, "timeout_ms"), (uint32_t)bounded(asked, "retries"),
 		                               json_get_bool(asked, "undo") && project_step_updates(service)};

@@ -22,7 +22,7 @@ void request_declare_build(const struct request *request)
 	           (body->check_only || !build_refusal_is_final(machine, build, &error))) {
 		request_refuse(request, error.code, "%s", error.text);
 	} else if (error.code == 0 && (body->check_only || !(is_new || build_is_refused(machine, build)))) {
-		respond_text(request, buffer_slice(&response));
+		respond_names(request, buffer_slice(&response));
 	} else {
 		Log__Entry command = LOG_ENTRY(BODY_JOB_CONTROL(),
 		                               .audit = &LOG_AUDIT(.object = to_bytes(build->definition->name)));

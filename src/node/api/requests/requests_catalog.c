@@ -1,7 +1,10 @@
 #include "node/api/handlers.h"
 
 #include "base/arena.h"
+#include "base/json_reader.h"
+#include "base/json_writer.h"
 #include "base/memory.h"
+#include "node/api/namespaces.h"
 
 #include <inttypes.h>
 #include <uthash.h>
@@ -19,6 +22,7 @@
 /* --- what is there ------------------------------------------------------------------------------------------------- */
 
 struct listing {
+	const struct request *request;
 	struct arena arena;
 	Clusterd__Wire__CatalogRow *rows[PAGE_ROWS];
 	size_t count;
@@ -32,6 +36,39 @@ static ProtobufCBinaryData keep_bytes(struct arena *arena, struct slice bytes)
 	return (ProtobufCBinaryData){bytes.size, (uint8_t *)arena_string(arena, bytes)};
 }
 
+/* Whether a caller of this namespace sees a row, which may be the empty one of a deletion. It then loses the prefix. */
+static bool show_row(struct node *node, const char *namespace, struct arena *arena, const char *table,
+                     ProtobufCBinaryData *row)
+{
+	char own[NAME_PREFIX_SIZE], found[NAME_PREFIX_SIZE];
+	struct slice json = to_slice(*row);
+	bool is_of_job = strcmp(table, "job") == 0 || strcmp(table, "allocation") == 0;
+	bool is_named = strcmp(table, "job") == 0 || strcmp(table, "topic") == 0;
+	if (namespace[0] == '\0' || json.size == 0 || strcmp(table, "executor") == 0 || strcmp(table, "member") == 0)
+		return true;
+	uint64_t id = (uint64_t)json_get_number(json, is_named ? "id" : is_of_job ? "job" : "topic");
+	struct slice prefix = namespace_prefix(namespace, own);
+	if (catalog_prefix_of_id(node->catalog, is_of_job ? ID_OF_JOB : ID_OF_TOPIC, id, found) != 1 ||
+	    strcmp(found, own) != 0)
+		return false;
+	struct buffer text = BUFFER_EMPTY;
+	struct json_writer out = {.out = &text};
+	struct json_iterator members;
+	struct slice key, value;
+	json_begin_object(&out, NULL);
+	for (json_iterate(&members, json); json_next(&members, &key, &value);) {
+		json_write_key(&out, key);
+		json_write_raw(&out, NULL, SLICE(""));
+		namespace_omit(slice_is(key, "name") || slice_is(key, "key") || slice_is(key, "error") ? prefix
+		                                                                                       : SLICE(""),
+		               value, &text);
+	}
+	json_end_object(&out);
+	*row = keep_bytes(arena, buffer_slice(&text));
+	buffer_finish(&text);
+	return true;
+}
+
 static int list_row(void *context, uint64_t id, struct slice row)
 {
 	struct listing *listing = context;
@@ -43,6 +80,10 @@ static int list_row(void *context, uint64_t id, struct slice row)
 	clusterd__wire__catalog_row__init(to);
 	to->id = id;
 	to->row = keep_bytes(&listing->arena, row);
+	const Clusterd__Wire__Request *message = listing->request->message;
+	if (!show_row(listing->request->node, message->namespace_name, &listing->arena, message->catalog_list->table,
+	              &to->row))
+		return 0;
 	listing->rows[listing->count++] = to;
 	listing->bytes += row.size;
 	return 0;
@@ -62,7 +103,8 @@ static bool find_table(const struct request *request, const char *name, enum cat
 void request_catalog_list(const struct request *request)
 {
 	const Clusterd__Wire__CatalogList *body = request->message->catalog_list;
-	struct listing listing = {.limit = body->limit != 0 && body->limit < PAGE_ROWS ? body->limit : PAGE_ROWS};
+	struct listing listing = {request,
+	                          .limit = body->limit != 0 && body->limit < PAGE_ROWS ? body->limit : PAGE_ROWS};
 	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
 	Clusterd__Wire__CatalogRows rows = CLUSTERD__WIRE__CATALOG_ROWS__INIT;
 	enum catalog_table table;
@@ -189,12 +231,19 @@ static void respond_changes(struct node *node, const struct waiter *waiter, cons
 {
 	Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
 	Clusterd__Wire__CatalogChanges body = CLUSTERD__WIRE__CATALOG_CHANGES__INIT;
-	body.changes = changes->list;
-	body.n_changes = changes->count;
+	struct arena arena = {0};
+	body.changes = arena_alloc(&arena, (changes->count + 1) * sizeof *body.changes);
+	for (size_t i = 0; i < changes->count; i++) {
+		Clusterd__Wire__CatalogChange *change = memcpy(arena_alloc(&arena, sizeof *change), changes->list[i],
+		                                               sizeof *change);
+		if (show_row(node, waiter->text != NULL ? waiter->text->data : "", &arena, change->table, &change->row))
+			body.changes[body.n_changes++] = change;
+	}
 	body.next = changes->next;
 	response.body_case = CLUSTERD__WIRE__RESPONSE__BODY_CATALOG_CHANGES;
 	response.catalog_changes = &body;
 	node_respond(node, waiter->connection, waiter->stream, &response, SLICE(""));
+	arena_finish(&arena);
 }
 
 static void changes_finish(struct changes *changes)
@@ -240,7 +289,9 @@ static void go_on(struct node *node, struct waiter *waiter, bool late, struct ch
 	} else {
 		waiter->more = changes->next << TABLE_BITS | (waiter->more & ((1u << TABLE_BITS) - 1));
 		waiters_add(node->waiters, waiter);
+		return;
 	}
+	text_release(waiter->text);
 }
 
 static void go_on_alone(struct node *node, struct waiter *waiter, bool late)
@@ -273,6 +324,9 @@ void request_catalog_watch(const struct request *request)
 		.connection = request->connection,
 		.stream = request->stream,
 		.more = from << TABLE_BITS | tables,
+		.text = request->message->namespace_name[0] != '\0'
+	                        ? text_create(slice_of(request->message->namespace_name))
+	                        : NULL,
 		.until = MSEC_NEVER,
 	};
 	if (request->message->timeout_ms != 0)

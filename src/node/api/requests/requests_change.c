@@ -78,9 +78,13 @@ static void propose(const struct request *request, Log__Entry *command, struct s
 void request_propose_warning(const struct request *request, Log__Entry *command, struct slice warnings)
 {
 	struct arena arena = {0};
+	const ProtobufCBinaryData prefix = command->prefix, person = command->person;
+	request_mark_command(request, &arena, command);
 	if ((request->message->n_parts == 0 || parts_add(request, &arena, command)) &&
 	    request_mentions_ready(request, command))
 		propose(request, command, warnings);
+	command->prefix = prefix;
+	command->person = person;
 	arena_finish(&arena);
 }
 
@@ -95,7 +99,7 @@ static void respond_checked(const struct request *request, const struct buffer *
 	buffer_append_string(&text, "{\"processes\":[],\"diagnostics\":");
 	json_quote(&text, buffer_slice(warnings));
 	buffer_append_char(&text, '}');
-	respond_text(request, buffer_slice(&text));
+	respond_names(request, buffer_slice(&text));
 	buffer_finish(&text);
 }
 
@@ -128,8 +132,8 @@ static int check_notice_names(const struct request *request, const struct regist
 	const Clusterd__Wire__Caller *caller = request->message->caller;
 	for (uint32_t i = 0; i < registration->count && caller != NULL; i++) {
 		if (notice_owns_name(registration->entries[i].definition->name))
-			return token_role_check(caller->name, caller->role, PERMISSION_ADMIN,
-			                        "changing the webhook of notices", error);
+			return token_role_check(caller->name, caller->confined ? TOKEN_ROLE_WRITE : caller->role,
+			                        PERMISSION_ADMIN, "changing the webhook of notices", error);
 	}
 	return 0;
 }
@@ -149,7 +153,8 @@ static bool check_registration(const struct request *request, const Log__Entry *
 	struct attachment *attachments = mem_array(attachment_count, sizeof *attachments);
 	for (size_t i = 0; i < file_count; i++)
 		files[i] = (struct source_file){to_slice(command->register_->files[i]->path),
-		                                to_slice(command->register_->files[i]->text)};
+		                                to_slice(command->register_->files[i]->text), to_slice(command->prefix),
+		                                to_slice(command->person)};
 	for (size_t i = 0; i < attachment_count; i++)
 		attachments[i] = (struct attachment){to_slice(command->register_->attachments[i]->path),
 		                                     to_slice(command->register_->attachments[i]->hash),
@@ -286,6 +291,7 @@ void request_register_as(const struct request *request, Log__Entry command)
 	if (command_is_apply(&command) || body->run_jobs)
 		command.register_->commit = bytes_of(body->commit);
 	command.register_->private_files = body->private_files;
+	request_mark_command(request, &arena, &command);
 	command.register_->registrar = request_registrar(request);
 	if (command_is_apply(&command))
 		project_keep_registrar(request->node, &command);
@@ -321,7 +327,7 @@ int accept_start_args(const struct node *node, const struct definition *definiti
                       struct buffer *ret_args, struct error *error)
 {
 	uint32_t limit = machine_settings(node->machine)->value_max;
-	if (strlen(key) > KEY_MAX)
+	if (name_short(slice_of(key)).size > KEY_MAX)
 		return error_set(error, ERR_LIMIT, "idempotency key must be at most %d bytes, not %zu", KEY_MAX,
 		                 strlen(key));
 	uint64_t version = machine_version(node->machine);

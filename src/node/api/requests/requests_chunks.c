@@ -55,7 +55,8 @@ void request_append_chunks(const struct request *request)
 		struct call_id call = {from->instance, from->ref, from->attempt};
 		/* A batch of somebody else's call is refused by itself, like one whose call has ended. */
 		batches[i] = LOG_CHUNK_BATCH(.stream = BYTES(""), .values = BYTES("[]"));
-		if (worker_receipt_fits(request->node, body->worker, request_is_scoped(request), call, from->receipt))
+		if (worker_receipt_fits(request->node, body->worker, request_has_secret_receipts(request), call,
+		                        from->receipt))
 			batches[i] = LOG_CHUNK_BATCH(.instance = from->instance, .ref = from->ref,
 			                             .attempt = from->attempt, .seq = from->seq, .offset = from->offset,
 			                             .stream = bytes_of(from->stream), .values = from->values);

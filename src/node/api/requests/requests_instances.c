@@ -174,7 +174,10 @@ static int accept_item(const struct request *request, const struct definition *w
 	int code = members_read(item, names, members, error);
 	if (code == 0)
 		code = member_text(&arena, "key", members[1], &key, error);
+	key = name_with_prefix(&arena, request_prefix(request, (char[NAME_PREFIX_SIZE]){0}), key);
 	key.data = arena_string(&arena, key);
+	if (code == 0 && !namespace_sees_text(request->node, request->message->namespace_name, key) && key.size != 0)
+		code = error_set(error, ERR_INVALID, FOREIGN_TEXT, SLICE_ARGS(name_prefix(key)));
 	if (code == 0 &&
 	    (strlen(key.data) != key.size || (key.size == 0 && (body->reuse_key || body->debounce_ms != 0))))
 		code = error_set(error, ERR_INVALID, "it needs a key, which is text without NUL characters");
@@ -460,27 +463,31 @@ void request_pause_process(const struct request *request)
 /* --- explaining --- */
 
 struct viewer {
-	const struct machine *machine;
+	const struct request *request;
 	const struct credential *credential;
 };
 
 static bool sees_workflow(const void *context, struct slice workflow)
 {
 	const struct viewer *viewer = context;
-	return scope_has_workflow(viewer->machine, credential_client_scope(viewer->credential), workflow);
+	return request_sees_name(viewer->request, workflow) &&
+	       (viewer->credential == NULL ||
+	        scope_has_workflow(viewer->request->node->machine, credential_client_scope(viewer->credential),
+	                           workflow));
 }
 
 void request_find_waiting(const struct request *request)
 {
 	const Clusterd__Wire__FindWaiting *body = request->message->find_waiting;
 	struct node *node = request->node;
-	struct viewer viewer = {node->machine, NULL};
+	struct viewer viewer = {request, NULL};
 	struct buffer answer = BUFFER_EMPTY;
 	if (request_is_scoped(request) && (viewer.credential = scope_credential(request)) == NULL)
 		return;
-	const struct waiting_request search = {body->reason, body->takes_queues,
-	                                       viewer.credential != NULL ? sees_workflow : NULL, &viewer,
-	                                       job_explain_wait};
+	const struct waiting_request search = {
+		body->reason, body->takes_queues,
+		viewer.credential != NULL || request->message->namespace_name[0] != '\0' ? sees_workflow : NULL,
+		&viewer, job_explain_wait};
 	if (!call_index_is_complete(node->machine))
 		request_refuse(request, ERR_BUSY,
 		               "the leader is still indexing the workflows of the previous release; try again");
@@ -490,7 +497,7 @@ void request_find_waiting(const struct request *request)
 		request_refuse(request, ERR_LIMIT, "more than %d workflows wait for this reason; use other filters",
 		               WAITING_FOUND_MAX);
 	else if (!node->failed)
-		respond_text(request, buffer_slice(&answer));
+		respond_names(request, buffer_slice(&answer));
 	buffer_finish(&answer);
 }
 
@@ -498,10 +505,11 @@ void request_explain_workload(const struct request *request)
 {
 	struct buffer answer = BUFFER_EMPTY;
 	node_explain_workload(request->node, job_explain_wait, &answer);
-	if (!request->node->failed && !request_sees_values(request))
+	/* The reasons can name the work of other namespaces, which holds what this work waits for. */
+	if (!request->node->failed && (!request_sees_values(request) || request_is_confined(request)))
 		person_explain_workload(request, buffer_slice(&answer));
 	else if (!request->node->failed)
-		respond_text(request, buffer_slice(&answer));
+		respond_names(request, buffer_slice(&answer));
 	buffer_finish(&answer);
 }
 
@@ -535,6 +543,6 @@ void request_explain_instance(const struct request *request)
 	else if (!explain_finished(request->node, request->message->explain_instance->instance, &json))
 		return;
 	machine_trim(request->node->machine);
-	respond_text(request, buffer_slice(&json));
+	respond_names(request, buffer_slice(&json));
 	buffer_finish(&json);
 }

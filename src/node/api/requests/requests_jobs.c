@@ -273,7 +273,7 @@ void plan_answer(const struct request *request, const struct registration *regis
 	if (code != 0)
 		request_refuse(request, code, "%s", error.text);
 	else
-		respond_text(request, buffer_slice(&text));
+		respond_names(request, buffer_slice(&text));
 	buffer_finish(&text);
 }
 
@@ -285,7 +285,7 @@ void request_explain_job(const struct request *request)
 		return;
 	}
 	plan_explain(request->node, request->message->explain_job->job, &text);
-	respond_text(request, buffer_slice(&text));
+	respond_names(request, buffer_slice(&text));
 	buffer_finish(&text);
 }
 

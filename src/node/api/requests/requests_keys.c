@@ -176,6 +176,7 @@ void request_get(const struct request *request)
 }
 
 struct listing {
+	const struct request *request;
 	struct key_page page;
 	size_t limit;
 	size_t bytes; /* of values: of keys alone they are read, too */
@@ -189,6 +190,8 @@ static int list_key(void *context, const struct catalog_key *key)
 	struct listing *listing = context;
 	if (listing->scope[0] != '\0' && !scope_has_key(listing->scope, key->key))
 		return 0;
+	if (!namespace_sees_text(listing->request->node, listing->request->message->namespace_name, key->key))
+		return 0;
 	if (listing->page.count >= listing->limit || listing->bytes >= KEY_PAGE_BYTES) {
 		listing->truncated = true;
 		return 1;
@@ -201,7 +204,8 @@ static int list_key(void *context, const struct catalog_key *key)
 void request_list_keys(const struct request *request)
 {
 	const Clusterd__Wire__ListKeys *body = request->message->list_keys;
-	struct listing listing = {.limit = KEY_PAGE_COUNT, .keys_only = body->keys_only != 0, .scope = scope_key_prefix(request)};
+	struct listing listing = {request, .limit = KEY_PAGE_COUNT, .keys_only = body->keys_only != 0,
+	                          .scope = scope_key_prefix(request)};
 	if (listing.scope == NULL)
 		return;
 	if (body->limit != 0 && body->limit < KEY_PAGE_COUNT)

@@ -327,7 +327,7 @@ static bool check_receipt(const struct request *request, const Clusterd__Wire__C
 {
 	struct call_id call = {body->instance, body->ref, body->attempt};
 	if (body->signal[0] != '\0' &&
-	    worker_receipt_fits(request->node, body->worker, request_is_scoped(request), call, body->receipt))
+	    worker_receipt_fits(request->node, body->worker, request_has_secret_receipts(request), call, body->receipt))
 		return true;
 	request_refuse(request, ERR_DENIED,
 	               "permission denied: a worker can create only a signal link, for the instance of a call that it "

@@ -5,6 +5,7 @@
 #include "base/json_writer.h"
 #include "base/utf8.h"
 #include "coordinator/state/projects/projects.h"
+#include "node/api/namespaces.h"
 #include "workflow/jobs/job.h"
 
 #define AWAITED_SIZE_MAX 65536
@@ -100,19 +101,20 @@ void respond_project_plan(const struct request *request, const Log__Entry *comma
 	if (project_plan(request->node->machine, command, trial, diagnostics, &text, &error) != 0)
 		request_refuse(request, error.code, "%s", error.text);
 	else
-		respond_text(request, buffer_slice(&text));
+		respond_names(request, buffer_slice(&text));
 	buffer_finish(&text);
 }
 
 /* Returns what is wrong with the fields, or NULL. `files` is NULL for `change_project`. */
-static const char *find_fault(const Clusterd__Wire__ProjectChange *body, const Clusterd__Wire__Register *files)
+static const char *find_fault(const Clusterd__Wire__ProjectChange *body, const char *name,
+                              const Clusterd__Wire__Register *files)
 {
 	static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.";
 	if (body->dry_run && (files != NULL ? !files->plan : body->action != PROJECT_UP))
 		return "a dry run is possible only for `up` and `apply`, and needs `plan`";
 	if (files == NULL || body->action == PROJECT_UP)
 		return NULL;
-	if (body->name[strspn(body->name, allowed)] != '\0' || strchr("-.", body->name[0]) != NULL)
+	if (name[strspn(name, allowed)] != '\0' || strchr("-.", name[0]) != NULL)
 		return "the name of a project consists of ASCII letters, digits, _, - and ., and cannot begin with - "
 		       "or .";
 	if (body->release && body->remove_orphans)
@@ -140,13 +142,14 @@ void request_project(const struct request *request)
 	struct buffer volumes = BUFFER_EMPTY;
 	struct json_writer json = {.out = &volumes};
 	bool has_sources = applies && body != NULL && (body->action == PROJECT_APPLY || body->action == PROJECT_REVERT);
-	if (body == NULL || body->name[0] == '\0' || strlen(body->name) > PROJECT_TEXT_SIZE_MAX ||
+	if (body == NULL || body->name[0] == '\0' || name_short(slice_of(body->name)).size > PROJECT_TEXT_SIZE_MAX ||
 	    (!has_sources && body->action > (applies ? PROJECT_UP : PROJECT_REVERT))) {
 		request_refuse(request, ERR_INVALID, "a project needs a name of 1 to %d bytes and a known action",
 		               PROJECT_TEXT_SIZE_MAX);
 		return;
 	}
-	const char *fault = find_fault(body, applies ? request->message->apply_project : NULL);
+	const char *name = body->name + request_prefix(request, (char[NAME_PREFIX_SIZE]){0}).size;
+	const char *fault = find_fault(body, name, applies ? request->message->apply_project : NULL);
 	if (fault != NULL) {
 		request_refuse(request, ERR_INVALID, "%s", fault);
 		return;

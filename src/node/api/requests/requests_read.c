@@ -13,6 +13,7 @@
 #include "records/unknown_id.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 /* Requests that only read. */
 
@@ -27,8 +28,7 @@ void request_query(const struct request *request)
 		.row_limit = body->row_limit,
 		.time_limit = body->time_limit_ms,
 		.user = problem_statement_is_known(body->sql) ? POOL_PROBLEMS : pool_user_of(request->message->caller),
-		.is_public = !request_sees_values(request),
-		.person = request_person(request),
+		.viewer = {.is_public = !request_sees_values(request), .is_confined = request_is_confined(request)},
 	};
 	struct buffer scoped = BUFFER_EMPTY;
 	struct link_claims link;
@@ -36,6 +36,13 @@ void request_query(const struct request *request)
 	char *names[] = {caller != NULL ? caller->name : (char[]){CLUSTER_TOKEN_NAME}, caller != NULL ? caller->user : (char[]){""}};
 	if (!request_settled(request))
 		return;
+	snprintf(query.viewer.person, sizeof query.viewer.person, "%s",
+	         request_person(request) != NULL ? request_person(request) : "");
+	/* As long as everything is in `default`, its views would only cost time. */
+	if ((query.viewer.is_confined && caller->kind == CREDENTIAL_NAMED) ||
+	    strcmp(request->message->namespace_name, NAMESPACE_DEFAULT) != 0 ||
+	    catalog_has_namespaces(request->node->catalog) != 0)
+		snprintf(query.viewer.namespace, sizeof query.viewer.namespace, "%s", request->message->namespace_name);
 	if (strcmp(body->sql, WHO_ASKS) == 0) {
 		query.parameters = names;
 		query.parameter_count = 2;
@@ -46,7 +53,7 @@ void request_query(const struct request *request)
 			return;
 		struct buffer patterns = BUFFER_EMPTY;
 		scope_print_patterns(request->node->machine, credential_client_scope(credential), &patterns);
-		scoped_query_write(body->sql, buffer_slice(&patterns), &scoped);
+		scoped_query_write(body->sql, buffer_slice(&patterns), query.viewer.namespace[0] != '\0', &scoped);
 		buffer_finish(&patterns);
 		query.sql = buffer_string(&scoped);
 	} else if (request_link(request, &link)) {
@@ -148,7 +155,7 @@ static void inspect_graph(const struct request *request, const Clusterd__Wire__I
 	else if (diagram_print(workflow, what->format, &text, &error) != 0)
 		request_refuse(request, error.code, "%s", error.text);
 	else
-		respond_text(request, buffer_slice(&text));
+		respond_names(request, buffer_slice(&text));
 	buffer_finish(&text);
 }
 
@@ -171,7 +178,10 @@ void request_inspect(const struct request *request)
 		code = inspect_call(node, body->call, &text, &error);
 	else
 		error_set(&error, ERR_INVALID, "the inspect request names neither a process nor an instance");
-	if (code == 0)
+	if (code == 0 && body->what_case == CLUSTERD__WIRE__INSPECT__WHAT_PROCESS &&
+	    (body->process->files || body->process->term))
+		respond_names(request, buffer_slice(&text));
+	else if (code == 0)
 		respond_text(request, buffer_slice(&text));
 	else
 		request_refuse(request, code, "%s", error.text);

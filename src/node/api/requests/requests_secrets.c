@@ -4,6 +4,7 @@
 #include "catalog/tables/secrets.h"
 #include "coordinator/state/cluster/secrets.h"
 #include "node/api/handlers.h"
+#include "node/api/namespaces.h"
 #include "wire/crypto/user_secret.h"
 #include "workflow/jobs/backup_jobs.h"
 #include "workflow/jobs/job.h"
@@ -188,6 +189,7 @@ void request_open_ingress_secret(const struct request *request)
 }
 
 struct listing {
+	const struct request *request;
 	const struct secret *secret;
 	struct json_writer json;
 };
@@ -198,7 +200,7 @@ static void write_row(void *context, const struct catalog_secret *row)
 	uint64_t key = envelope_key_id(row->envelope);
 	char key_text[17];
 	size_t index;
-	if (is_ingress_secret(row->name))
+	if (is_ingress_secret(row->name) || !request_sees_name(listing->request, row->name))
 		return;
 	snprintf(key_text, sizeof key_text, "%016" PRIx64, key);
 	json_begin_object(&listing->json, NULL);
@@ -215,7 +217,7 @@ static void write_row(void *context, const struct catalog_secret *row)
 void request_list_secrets(const struct request *request)
 {
 	struct buffer text = BUFFER_EMPTY;
-	struct listing listing = {request->node->secret, {.out = &text}};
+	struct listing listing = {request, request->node->secret, {.out = &text}};
 	json_begin_object(&listing.json, NULL);
 	json_begin_array(&listing.json, "items");
 	int code = catalog_secrets(request->node->catalog, write_row, &listing);
@@ -224,6 +226,6 @@ void request_list_secrets(const struct request *request)
 	if (code != 0)
 		request_catalog_fails(request);
 	else
-		respond_text(request, buffer_slice(&text));
+		respond_names(request, buffer_slice(&text));
 	buffer_finish(&text);
 }

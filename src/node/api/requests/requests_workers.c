@@ -3,14 +3,15 @@
 
 #include "coordinator/state/functions/code.h"
 #include "coordinator/state/jobs/job_builds.h"
+#include "node/api/access.h"
 #include "wire/crypto/credential.h"
 #include "workflow/code/signature.h"
 
 void request_list_workers(const struct request *request)
 {
 	struct buffer json = BUFFER_EMPTY;
-	node_calls_list_workers(request->node, &json);
-	respond_text(request, buffer_slice(&json));
+	node_calls_list_workers(request->node, request->message->namespace_name, &json);
+	respond_names(request, buffer_slice(&json));
 	buffer_finish(&json);
 }
 
@@ -20,7 +21,7 @@ static bool may_read_journal(const struct request *request)
 	const Clusterd__Wire__Caller *caller = request->message->caller;
 	struct call_id call = {body->instance, body->ref, body->attempt};
 	return caller == NULL || token_role_allows(caller->role, PERMISSION_READ) || caller->role == TOKEN_ROLE_APP ||
-	       worker_receipt_fits(request->node, body->worker, token_role_is_scoped(caller->role), call,
+	       worker_receipt_fits(request->node, body->worker, request_has_secret_receipts(request), call,
 	                           body->receipt);
 }
 

@@ -1,0 +1,28 @@
+/* Who an SQL query is for. All zeros stand for a caller that reads the tables as they are. */
+#ifndef CLUSTERD_CATALOG_QUERY_VIEWER_H
+#define CLUSTERD_CATALOG_QUERY_VIEWER_H
+
+#include "records/namespace.h"
+#include "records/personal_job.h"
+
+struct query_viewer {
+	bool is_public;                      /* It may read only the public columns (table_list.h). */
+	char person[PERSONAL_OWNER_MAX + 1]; /* It may also read the private columns of this user's work. */
+	char namespace[NAMESPACE_MAX + 1];   /* It reads only the rows of this namespace, without their prefix. */
+	bool is_confined;                    /* It does not read the tables that are about all namespaces. */
+};
+
+/* The viewers of one kind need the same views, and so can share a connection. */
+enum { VIEWS_PUBLIC = 1, VIEWS_OF_DEFAULT = 2, VIEWS_OF_PREFIX = 4, VIEWS_OF_PERSON = 7, VIEW_KINDS };
+
+static inline unsigned query_viewer_kind(const struct query_viewer *viewer)
+{
+	if (viewer->namespace[0] == '\0')
+		return viewer->is_public ? VIEWS_PUBLIC : 0;
+	if (viewer->person[0] != '\0')
+		return VIEWS_OF_PERSON;
+	return (viewer->is_public ? VIEWS_PUBLIC : 0U) |
+	       (strcmp(viewer->namespace, NAMESPACE_DEFAULT) == 0 ? VIEWS_OF_DEFAULT : VIEWS_OF_PREFIX);
+}
+
+#endif

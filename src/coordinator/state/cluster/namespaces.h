@@ -1,0 +1,13 @@
+/* Creates and deletes the rows of the table `namespace`. The first accepted write to a namespace creates its row. */
+#ifndef CLUSTERD_COORDINATOR_NAMESPACES_H
+#define CLUSTERD_COORDINATOR_NAMESPACES_H
+
+#include "coordinator/state/internal.h"
+
+/* Applies a command that has a prefix, or refuses it because its namespace cannot be created. */
+int apply_in_namespace(struct machine *machine, const Log__Entry *command,
+                       int (*apply)(struct machine *, const Log__Entry *, struct answer *, struct error *),
+                       struct answer *ret_answer, struct error *error);
+int apply_delete_namespace(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
+
+#endif

@@ -1,0 +1,336 @@
+/* See namespaces.h. */
+#include "node/api/namespaces.h"
+
+#include "base/utf8.h"
+#include "coordinator/state/jobs/jobs.h"
+#include "node/api/access.h"
+#include "node/api/handlers.h"
+#include "node/api/person_rules.h"
+#include "records/part.h"
+#include "records/unknown_id.h"
+#include "wire/message.h"
+#include "wire/named_fields.h"
+#include "wire/request.h"
+
+#include <inttypes.h>
+
+#define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
+#define ONLY_ITS_USER "permission denied: only its user and the role admin can change the namespace %.*s"
+
+/* --- on the node of the client --- */
+
+struct prefixing {
+	struct arena *arena;
+	const char *namespace;
+	struct slice prefix;
+	struct error error;
+};
+
+static bool add_prefix(void *context, enum field_kind kind, char **text, uint64_t id)
+{
+	struct prefixing *to = context;
+	(void)id;
+	if (text == NULL)
+		return true;
+	struct slice given = slice_of(*text), stored = given;
+	if (kind <= FIELD_PATTERNS && strchr(*text, '~') != NULL)
+		error_set(&to->error, ERR_NOT_FOUND, "the namespace %s has nothing named %.*s; a name has no tilde",
+		          to->namespace, SLICE_ARGS(utf8_cut(given, 100)));
+	else if (kind == FIELD_PATTERNS)
+		stored = name_patterns_with_prefix(to->arena, to->prefix, given);
+	else if (kind == FIELD_TOKEN && to->prefix.size != 0)
+		stored = name_with_prefix(to->arena, name_with_prefix(to->arena, given, SLICE("@")),
+		                          slice_of(to->namespace));
+	else
+		stored = given.size != 0 ? name_with_prefix(to->arena, to->prefix, given) : to->prefix;
+	if (to->prefix.size != 0)
+		*text = (char *)(uintptr_t)stored.data;
+	return to->error.code == 0;
+}
+
+static int choose(const struct credential *credential, const char *chosen, struct prefixing *to)
+{
+	const char *own = credential->scope.namespace;
+	char prefix[NAME_PREFIX_SIZE];
+	if (strcmp(chosen, NAMESPACE_OWN) == 0)
+		chosen = own[0] != '\0' ? own : NAMESPACE_DEFAULT;
+	if (chosen[0] != '\0' && namespace_check(slice_of(chosen), &to->error) != 0)
+		return ERR_INVALID;
+	if (chosen[0] != '\0' && own[0] != '\0' && strcmp(chosen, own) != 0)
+		return error_set(&to->error, ERR_DENIED,
+		                 "permission denied: token \"%s\" is confined to the namespace %s, and cannot use %s",
+		                 credential->name, own, chosen);
+	to->namespace = arena_string(to->arena, slice_of(own[0] != '\0' ? own : chosen));
+	to->prefix = slice_of(arena_string(to->arena, namespace_prefix(to->namespace, prefix)));
+	return 0;
+}
+
+/* Without a prefix, no field of the body changes, so the copy can share it. */
+static Clusterd__Wire__Request *copy_request(const Clusterd__Wire__Request *message, struct prefixing *to)
+{
+	struct buffer packed = BUFFER_EMPTY;
+	ProtobufCMessage *copy = NULL;
+	if (to->prefix.size == 0)
+		return memcpy(arena_alloc(to->arena, sizeof *message), message, sizeof *message);
+	message_append(&packed, &message->base);
+	message_unpack(&clusterd__wire__request__descriptor, buffer_slice(&packed), to->arena, &copy, &to->error);
+	buffer_finish(&packed);
+	return (Clusterd__Wire__Request *)copy;
+}
+
+bool namespace_apply(struct request *request, const struct credential *credential, struct arena *arena)
+{
+	if (request->message->namespace_name[0] == '\0' && credential->scope.namespace[0] == '\0')
+		return true;
+	struct prefixing to = {.arena = arena};
+	Clusterd__Wire__Request *message = choose(credential, request->message->namespace_name, &to) == 0
+	                                           ? copy_request(request->message, &to)
+	                                           : NULL;
+	if (message != NULL) {
+		message->namespace_name = (char *)(uintptr_t)to.namespace;
+		if (credential->role != TOKEN_ROLE_SUBMIT || person_request_is_of_pipeline(message))
+			named_fields_visit(message, add_prefix, &to); /* Personal jobs are in no namespace. */
+		request->message = message;
+	}
+	if (to.error.code != 0)
+		request_refuse(request, to.error.code, "%s", to.error.text);
+	return to.error.code == 0;
+}
+
+int namespace_enter_offer(const struct credential *credential, Clusterd__Wire__Offer *offer, struct arena *arena,
+                          struct error *error)
+{
+	struct prefixing to = {.arena = arena};
+	Clusterd__Wire__OfferedProcess *const *given = offer->processes;
+	if (choose(credential, offer->namespace_name, &to) == 0 && namespace_is_personal(to.prefix) &&
+	    credential->role != TOKEN_ROLE_SUBMIT)
+		error_set(&to.error, ERR_DENIED, "permission denied: the namespace of a person has no workers");
+	to.namespace = to.namespace == NULL || to.namespace[0] == '\0' ? NAMESPACE_DEFAULT : to.namespace;
+	offer->processes = arena_alloc(arena, (offer->n_processes + 1) * sizeof *offer->processes);
+	for (size_t i = 0; i < offer->n_processes && to.error.code == 0; i++) {
+		offer->processes[i] = memcpy(arena_alloc(arena, sizeof *given[i]), given[i], sizeof *given[i]);
+		add_prefix(&to, FIELD_NAME, &offer->processes[i]->name, 0);
+	}
+	return to.error.code == 0 ? 0 : error_set(error, to.error.code, "%s", to.error.text);
+}
+
+/* --- on every node --- */
+
+static bool has_part_of_backups(const Clusterd__Wire__Request *message)
+{
+	for (size_t i = 0; i < message->n_parts; i++) {
+		if (message->parts[i]->kind == PART_BACKUP_APPROVAL || message->parts[i]->kind == PART_BACKUP_TOOL)
+			return true;
+	}
+	return false;
+}
+
+/* Returns what makes a request one for the whole cluster although its type is open, or NULL. */
+static const char *find_global_part(const Clusterd__Wire__Request *message)
+{
+	if (has_part_of_backups(message) || (message->body_case == BODY(MEMBERS) && message->members->backups))
+		return "backups";
+	if (message->body_case == BODY(REVOKE_LINKS) &&
+	    (message->revoke_links->all || message->revoke_links->issuer[0] != '\0'))
+		return "revoking the links of other namespaces";
+	if (message->body_case == BODY(BEGIN_VOLUME) && message->begin_volume->name[0] == '/')
+		return "the files of a node";
+	if ((message->body_case == BODY(PUT_SECRET) && is_ingress_secret(slice_of(message->put_secret->name))) ||
+	    (message->body_case == BODY(DELETE_SECRET) && is_ingress_secret(slice_of(message->delete_secret->name))))
+		return "the secrets of the ingress";
+	for (size_t i = 0; i < message->n_parts; i++) {
+		if (message->parts[i]->kind == PART_SECRET && is_ingress_secret(slice_of(message->parts[i]->name)))
+			return "the secrets of the ingress";
+	}
+	return NULL;
+}
+
+/* Personal jobs and extensions are global, but the tasks of `default` have always been able to use them. */
+static bool is_open_to_default(const Clusterd__Wire__Request *message)
+{
+	return message->body_case == BODY(CALL_SERVICE) || message->body_case == BODY(SUBMIT_JOB);
+}
+
+/* These have stored names in their payloads, or make something that the namespace could not see. */
+static bool needs_stored_names(const Clusterd__Wire__Request *message)
+{
+	return message->body_case == BODY(PLAN_MOVE) || message->body_case == BODY(MOVE_VOLUMES) ||
+	       message->body_case == BODY(SUBMIT_JOB) || has_part_of_backups(message);
+}
+
+bool namespace_check_request(const struct request *request)
+{
+	const Clusterd__Wire__Request *message = request->message;
+	const Clusterd__Wire__Caller *caller = message->caller;
+	if (message->namespace_name[0] == '\0' || request_person(request) != NULL) /* person_rules.c decides. */
+		return true;
+	bool is_default = strcmp(message->namespace_name, NAMESPACE_DEFAULT) == 0;
+	bool is_open = request_handler_of(message)->in_namespace || (is_default && is_open_to_default(message));
+	const char *closed = is_open ? find_global_part(message) : request_type_of(message)->name;
+	if (request_is_confined(request) && closed != NULL)
+		request_refuse(request, ERR_DENIED,
+		               "permission denied: token \"%s\" is confined to the namespace %s, which excludes %s",
+		               caller->name, message->namespace_name, closed);
+	else if (!is_default && needs_stored_names(message))
+		request_refuse(request, ERR_UNSUPPORTED,
+		               "%s is for the whole cluster; repeat it without a namespace, and write names as %s~NAME",
+		               closed, message->namespace_name);
+	else
+		return true;
+	return false;
+}
+
+bool request_needs_namespaces(const Clusterd__Wire__Request *message)
+{
+	if (message->namespace_name[0] == '\0' || strcmp(message->namespace_name, NAMESPACE_DEFAULT) == 0)
+		return false;
+	return message->caller == NULL || message->caller->role != TOKEN_ROLE_SUBMIT ||
+	       person_request_is_of_pipeline(message);
+}
+
+/* --- on the server that handles it --- */
+
+struct admission {
+	const struct request *request;
+	struct slice prefix;
+	bool is_filtered; /* The caller has a namespace. Otherwise it must only keep out of those of people. */
+};
+
+static bool admit_text(const struct admission *admission, enum field_kind kind, struct slice text)
+{
+	const struct request *request = admission->request;
+	struct slice prefix = name_prefix(text);
+	if (admission->is_filtered ? prefix.size == 0 || admission->prefix.size != 0 : !namespace_is_personal(prefix))
+		return true;
+	/* An agent cannot tell, and serves only tickets of topics. */
+	int is_plain = request->node->agent ? !request_is_confined(request)
+	               : kind == FIELD_NAME ? 0
+	                                    : catalog_text_is_in(request->node->catalog, SLICE(""), text);
+	if (is_plain < 0)
+		request_catalog_fails(request);
+	else if (is_plain == 0 && admission->is_filtered)
+		request_refuse(request, ERR_INVALID, FOREIGN_TEXT, SLICE_ARGS(prefix));
+	else if (is_plain == 0)
+		request_refuse(request, ERR_DENIED, ONLY_ITS_USER, SLICE_ARGS(name_namespace(text)));
+	return is_plain == 1;
+}
+
+static int find_prefix(struct node *node, enum field_kind kind, uint64_t id, char ret_prefix[NAME_PREFIX_SIZE])
+{
+	static const enum id_kind kinds[] = {[FIELD_INSTANCE] = ID_OF_INSTANCE,
+	                                     [FIELD_JOB] = ID_OF_JOB,
+	                                     [FIELD_REQUEST] = ID_OF_REQUEST,
+	                                     [FIELD_LEASE] = ID_OF_LEASE};
+	if (kind != FIELD_ALLOCATION)
+		return catalog_prefix_of_id(node->catalog, kinds[kind], id, ret_prefix);
+	const struct allocation *allocation = machine_allocation(node->machine, id);
+	return allocation != NULL ? catalog_prefix_of_id(node->catalog, ID_OF_JOB, allocation->job->id, ret_prefix) : 0;
+}
+
+static void refuse_id(const struct request *request, enum field_kind kind, uint64_t id)
+{
+	if (kind == FIELD_INSTANCE)
+		request_refuse(request, ERR_NOT_FOUND, NO_INSTANCE, id);
+	else if (kind == FIELD_LEASE)
+		request_refuse(request, ERR_NOT_FOUND,
+		               "there is no lease %" PRIu64 ": it expired, was revoked or was never granted", id);
+	else
+		request_refuse(request, ERR_NOT_FOUND, "there is no %s with the id %" PRIu64,
+		               kind == FIELD_JOB       ? "job"
+		               : kind == FIELD_REQUEST ? "request"
+		                                       : "allocation",
+		               id);
+}
+
+/* In a namespace, an id that nothing has is refused here too. The responses are then equal, and the id cannot be given
+ * to another namespace before the command is applied. */
+static bool admit_field(void *context, enum field_kind kind, char **text, uint64_t id)
+{
+	const struct admission *admission = context;
+	const struct request *request = admission->request;
+	char prefix[NAME_PREFIX_SIZE];
+	if (text != NULL)
+		return admit_text(admission, kind, slice_of(*text));
+	if (request->node->agent)
+		return true;
+	int found = find_prefix(request->node, kind, id, prefix);
+	if (found < 0)
+		request_catalog_fails(request);
+	else if (admission->is_filtered && (found == 0 || !slice_is(admission->prefix, prefix)))
+		refuse_id(request, kind, id);
+	else if (!admission->is_filtered && found == 1 && namespace_is_personal(slice_of(prefix)))
+		request_refuse(request, ERR_DENIED, ONLY_ITS_USER, SLICE_ARGS(name_namespace(slice_of(prefix))));
+	else
+		return true;
+	return false;
+}
+
+bool namespace_admits(const struct request *request)
+{
+	const Clusterd__Wire__Request *message = request->message;
+	const Clusterd__Wire__Caller *caller = message->caller;
+	struct node *node = request->node;
+	char prefix[NAME_PREFIX_SIZE];
+	bool is_guarded = caller != NULL && caller->role != TOKEN_ROLE_ADMIN && caller->role != TOKEN_ROLE_SUBMIT &&
+	                  request_type_of(message)->kind == REQUEST_WRITE && message->body_case != BODY(CLOSE_SESSION);
+	if ((message->namespace_name[0] == '\0' && !is_guarded) ||
+	    (request_person(request) != NULL && !person_request_is_of_pipeline(message)))
+		return true;
+	struct admission admission = {request, request_prefix(request, prefix), message->namespace_name[0] != '\0'};
+	if (!node->agent && request_needs_namespaces(message) &&
+	    !request_supported(request, FEATURE_NAMESPACES, "a namespace"))
+		return false;
+	if (is_guarded && namespace_is_personal(admission.prefix)) {
+		request_refuse(request, ERR_DENIED, ONLY_ITS_USER, SLICE_ARGS(slice_of(message->namespace_name)));
+		return false;
+	}
+	if (admission.prefix.size == 0 && !node->agent && catalog_has_namespaces(node->catalog) == 0)
+		return true;
+	return named_fields_visit(message, admit_field, &admission);
+}
+
+bool request_sees_name(const struct request *request, struct slice name)
+{
+	char prefix[NAME_PREFIX_SIZE];
+	return request->message->namespace_name[0] == '\0' ||
+	       slice_equal(name_prefix(name), request_prefix(request, prefix));
+}
+
+bool namespace_sees_text(struct node *node, const char *namespace, struct slice text)
+{
+	char prefix[NAME_PREFIX_SIZE];
+	int is_in = namespace[0] == '\0' ? 1
+	                                 : catalog_text_is_in(node->catalog, namespace_prefix(namespace, prefix), text);
+	if (is_in < 0)
+		request_catalog_fails(&(struct request){.node = node});
+	return is_in == 1;
+}
+
+/* A command that only ends something, or that is for the whole cluster, must not create the namespace. */
+void request_mark_command(const struct request *request, struct arena *arena, Log__Entry *command)
+{
+	const Clusterd__Wire__Request *message = request->message;
+	struct buffer person = BUFFER_EMPTY;
+	char prefix[NAME_PREFIX_SIZE];
+	if (!request_needs_namespaces(message) || command_kind(command) == COMMAND_OPEN_SESSION ||
+	    command_kind(command) == COMMAND_CLOSE_SESSION ||
+	    !(request_handler_of(message)->in_namespace || message->body_case == BODY(CREATE_TOKEN)))
+		return;
+	command->prefix = bytes_of(arena_string(arena, request_prefix(request, prefix)));
+	if (request_person(request) != NULL)
+		buffer_append_string(&person, request_person(request));
+	else if (namespace_is_personal(slice_of(prefix))) /* The state machine compares it again. */
+		catalog_namespace_read(request->node->catalog, slice_of(message->namespace_name), &person);
+	command->person = bytes_of(arena_string(arena, buffer_slice(&person)));
+	buffer_finish(&person);
+}
+
+void request_delete_namespace(const struct request *request)
+{
+	Log__Entry command = ENTRY_DELETE_NAMESPACE(.name = bytes_of(request->message->delete_namespace->name));
+	struct error error;
+	if (namespace_check(to_slice(command.delete_namespace->name), &error) != 0)
+		request_refuse(request, error.code, "%s", error.text);
+	else
+		request_propose(request, &command);
+}

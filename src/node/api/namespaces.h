@@ -1,0 +1,36 @@
+/* Keeps a request within its namespace (records/namespace.h). The node that receives it from a client adds the prefix
+ * to its names. Every node that it passes checks its type, and the server that handles it checks its ids. What is in
+ * another namespace gets the same response as what does not exist. The functions that return false have refused it. */
+#ifndef CLUSTERD_NODE_API_NAMESPACES_H
+#define CLUSTERD_NODE_API_NAMESPACES_H
+
+#include "catalog/tables/namespaces.h"
+#include "node/api/request.h"
+
+/* These two replace the message by one in the arena, which has stored names and says which namespace applies. */
+bool namespace_apply(struct request *request, const struct credential *credential, struct arena *arena);
+int namespace_enter_offer(const struct credential *credential, Clusterd__Wire__Offer *offer, struct arena *arena,
+                          struct error *error);
+bool namespace_check_request(const struct request *request);
+bool namespace_admits(const struct request *request);
+
+static inline struct slice request_prefix(const struct request *request, char ret_prefix[NAME_PREFIX_SIZE])
+{
+	return namespace_prefix(request->message->namespace_name, ret_prefix);
+}
+
+static inline bool request_is_confined(const struct request *request)
+{
+	return request->message->caller != NULL && request->message->caller->confined;
+}
+
+/* Whether the caller's lists have the definition or secret with this stored name. */
+bool request_sees_name(const struct request *request, struct slice name);
+/* The same for a key and a caller that has chosen `namespace`. It fails the node if the catalog fails. */
+bool namespace_sees_text(struct node *node, const char *namespace, struct slice text);
+/* Whether it needs nodes that know namespaces. A personal token's other requests are those of release 0.10. */
+bool request_needs_namespaces(const Clusterd__Wire__Request *message);
+/* Sets the command's `prefix` and `person`, which then point into the arena. */
+void request_mark_command(const struct request *request, struct arena *arena, Log__Entry *command);
+
+#endif

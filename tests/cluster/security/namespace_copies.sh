@@ -1,0 +1,174 @@
+#!/bin/bash
+# Three namespaces run the same service, worker, pipeline and schedule, with the same names, keys and secrets. A confined
+# token learns nothing of the others, removing one leaves them as they are, and a backup restores them.
+#   namespace_copies.sh CLUSTERD CLUSTERCTL
+# shellcheck disable=SC2016,SC2034,SC2154 # commands for the tasks; variables of the sourced file
+CLUSTERD=$1 CLUSTERCTL=$2
+# shellcheck source=/dev/null
+. "$(dirname "$0")/../lib/node.sh"
+cd "$work" && chmod 755 . || exit 1
+start_node --http 127.0.0.1:0 --dns 127.0.0.1:0
+address=$(head -n 1 "$data/endpoint") url=$(head -n 1 "$data/http-endpoint")
+of() { ctl --namespace "$1" "${@:2}" 2>&1; }
+as() { "$CLUSTERCTL" --address "$address" --token-file "$1.token" --timeout $((60 * slowness))s "${@:2}" 2>&1; }
+value() { of "$1" sql "$2" | tail -n +2 | xargs; }
+is() { [ "$(value "$1" "$2")" = "$3" ]; }
+http() { curl -s -H "Authorization: Bearer $(cat "$1.token")" "$url$2" "${@:3}"; }
+
+cat >shop.flow <<'END'
+job db {
+  type = service  volumes = {data: "data"}  secrets = {PASSWORD: "password"}  stop_grace = 0s  update = {min_healthy: 0s}
+  exec = ["sh", "-c", "echo $PASSWORD >data/rows; echo $CLUSTERD_JOB_NAME in ${CLUSTERD_NAMESPACE:-default}; exec sleep 600"]
+}
+job web { type = service  needs = ["db"]  exec = ["sleep", "600"]  stop_grace = 0s  update = {min_healthy: 0s} }
+job nightly { type = periodic  schedule = "@yearly"  workflow = Report }
+process Read() -> Text { exec = ["sh", "-c", "echo $PASSWORD | rev"]  secrets = {PASSWORD: "password"}  stdout = text  cache = 1h }
+workflow Report() -> Text { Read() with {retries = 0} }
+workflow Hold() -> Text { signal("go") as Text }
+END
+cat >worker.py <<'END'
+import clusterd, sys
+worker = clusterd.Worker()
+@worker.step
+def price() -> str:
+    return sys.argv[1]
+@worker.workflow
+async def child(ctx: clusterd.Context) -> str:
+    return await ctx.call(price)
+@worker.workflow
+async def checkout(ctx: clusterd.Context) -> str:
+    await ctx.sleep(0.01)
+    return await ctx.start(child, key="child-1")
+worker.run()
+END
+checks_out() { [ "$(of "$1" workflow start Checkout --key order-1 --wait)" = "\"made-in-$1\"" ]; }
+declare -A held workers
+for name in default staging team; do
+	echo "hidden-$name" | of $name secret put password
+	of $name kv put setting "hidden-$name" >/dev/null
+	of $name apply --project shop shop.flow >out || fail "cannot apply the project in $name: $(cat out)"
+	CLUSTERD_NAMESPACE=$name CLUSTERD_DATA_DIR=$data PYTHONPATH=$here/../../../sdk/python \
+		python3 -B worker.py "made-in-$name" >"$name.log" 2>&1 &
+	workers[$name]=$!
+	held[$name]=$(of $name workflow start Hold --key held --queue line)
+	of $name token create $name --role admin >$name.token
+done
+for name in default staging team; do
+	same "$name has its own secret, and reuses no other result" "$(of $name workflow start Report --key daily --wait)" \
+		"\"$(echo "hidden-$name" | rev)\""
+	until_true "$name has its own worker and keys" checks_out $name
+	of $name job dispatch nightly >/dev/null
+	until_true "its schedule runs its workflow" is $name "SELECT count(*) FROM pi_instance WHERE process = 'Report'" 2
+	same "its key has its value" "$(as $name kv get setting)" "hidden-$name"
+	same "its volume has its data" "$(as $name exec db -- cat data/rows)" "hidden-$name"
+	same "its task knows its names" "$(as $name job logs db)" "db in $name"
+	same "its queue is not held up" "$(value $name "SELECT phase IS NULL FROM pi_instance WHERE key = 'held'")" 1
+done
+has "a caller without a namespace sees stored names" "$(ctl job list)" "staging~db"
+same "the namespaces are listed" "$(ctl namespace list | tail -n +2 | cut -d ' ' -f 1 | xargs)" "default staging team"
+mkdir -p project/deep && echo team >project/.clusterd-namespace
+same "a file chooses one" "$(cd project/deep && ctl kv get setting)" hidden-team
+same "the variable comes first" "$(cd project && CLUSTERD_NAMESPACE=staging ctl kv get setting)" hidden-staging
+ctl kv put 'old~key' text >/dev/null
+has "a prefix of ordinary keys cannot become one" "$(of old kv put a b)" "has keys that begin with that name"
+same "and stays ordinary" "$(as default kv get 'old~key')" text
+echo 'job thief { exec = ["true"]  secrets = {A: "team~password"} }' >thief.flow
+has "a definition cannot name another one" "$(as default job run thief.flow)" "another namespace"
+echo 'workflow Call() -> Text { Only() }' >call.flow
+echo 'workflow Only() -> Text { "x" }' >only.flow && ctl process register only.flow >/dev/null
+has "nor fall back to default" "$(as staging process register call.flow)" "there is no process or workflow"
+route() { echo "job site { type = service  ports = [\"http\"]  exec = [\"sleep\", \"600\"]  stop_grace = 0s
+	route = {port: \"http\", host: \"$2\"} }" >site.flow && of "$1" job run site.flow; }
+route team '*.example.com' >/dev/null
+has "hosts are global" "$(route staging shop.example.com)" "overlaps a route of another namespace"
+
+everything() { for table in process pi_instance job allocation kv secret project_service; do of "$1" sql "SELECT * FROM $table"; done; }
+until_true "the site runs" is team "SELECT count(*) FROM allocation WHERE state = 'running'" 3
+before=$(everything team)
+job=$(value team "SELECT id FROM job WHERE name = 'db'") task=$(value team "SELECT id FROM allocation WHERE job = $job")
+lease=$(of team lease grant --ttl 1h)
+for name in default staging; do
+	while read -r words; do
+		# shellcheck disable=SC2086 # a list of words
+		as $name $words </dev/null >out && fail "$name can run $words: $(cat out)"
+		! grep -E "hidden-team|made-in-team|Hold" out || fail "$name learns something from $words"
+	done <<END
+--namespace team job list
+workflow show ${held[team]}
+workflow history ${held[team]}
+workflow logs ${held[team]}
+workflow wait ${held[team]}
+workflow signal ${held[team]} go "x"
+workflow cancel ${held[team]}
+workflow pause ${held[team]}
+workflow fork ${held[team]}
+workflow retry ${held[team]}
+workflow start team~Report
+link create ${held[team]}
+link revoke --all
+process show team~Read
+job status $job
+job logs $job
+job stop $job
+job scale $job 2
+job restart $job
+job start $job
+job stop team~db
+allocation exec $task -- cat data/rows
+allocation logs $task
+volume export team~db data
+kv get team~setting
+kv put x y --lease $lease
+lease revoke $lease
+secret delete team~password
+project remove team~shop
+token create more --role admin
+token list
+setting set retention 1s
+snapshot save copy.db
+namespace delete team
+END
+	for table in $(sql "SELECT name FROM sqlite_schema WHERE type IN ('table', 'view')"); do
+		echo "SELECT * FROM $table" >>$name.sql
+	done
+	seen=$(while read -r statement; do http $name /v1/sql -d "{\"sql\": \"$statement\"}"; done <$name.sql
+		for path in kv secrets workers jobs instances volumes problems status "jobs/$job" "instances/${held[team]}"; do
+			http $name "/v1/$path"
+		done
+		http $name /metrics; http $name /ns/team/v1/jobs | grep -v confined
+		as $name catalog list job; as $name workload; as $name volume list
+		as $name sql "SELECT 1 FROM kv WHERE json_extract('{}', value)")
+	seen=$(sed -E "s/prefix.{5}$name~//g" <<<"$seen") # which a unit records
+	has "$name sees its own rows" "$seen" "made-in-$name"
+	same "and nothing of the others" "$(grep -oE ".{0,60}(team|staging~|$(echo hidden-team | rev)).{0,30}" <<<"$seen")" ""
+done
+has "a confined admin cannot trust work" "$(echo 'job t { exec = ["true"] trusted = true }' >t.flow; as staging job run t.flow)" "permission denied"
+
+ctl workflow cancel --all --state running --yes >/dev/null 2>&1
+until_true "a bulk action without a namespace acts on default" is default "SELECT state FROM pi_instance WHERE key = 'held'" cancelled
+ctl snapshot save backup.db >/dev/null || fail "cannot save a snapshot"
+has "a namespace with content stays" "$(ctl namespace delete staging 2>&1)" "still has"
+kill "${workers[staging]}"
+as staging project remove shop >out || fail "cannot remove the project: $(cat out)"
+as staging workflow cancel --all --state running --yes >/dev/null
+until_true "its work ends" is staging "SELECT count(*) FROM (SELECT finished_ms FROM job UNION ALL SELECT finished_ms FROM pi_instance) WHERE finished_ms IS NULL" 0
+as staging workflow delete --all --state completed --yes >/dev/null
+as staging workflow delete --all --state cancelled --yes >/dev/null
+as staging volume delete db data >/dev/null
+as staging secret delete password >/dev/null
+as staging kv delete setting >/dev/null
+ctl token revoke staging 2>/dev/null
+same "an empty one is deleted" "$(ctl namespace delete staging 2>&1)" ""
+same "the rows and tasks of another are unchanged" "$(everything team)" "$before"
+same "and so is its volume" "$(of team exec db -- cat data/rows)" hidden-team
+
+ctl node stop >/dev/null 2>&1
+wait "$node"
+data=$work/restored
+ctl snapshot restore backup.db >out 2>&1 || fail "cannot restore the backup: $(cat out)"
+start_node
+for name in default staging team; do
+	same "the backup has the keys, secrets and definitions of $name" "$(of $name kv get setting) $(of $name workflow start Report --no-cache --wait)" \
+		"hidden-$name \"$(echo "hidden-$name" | rev)\""
+done
+finish

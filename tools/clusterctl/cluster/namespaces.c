@@ -1,0 +1,75 @@
+/* See namespaces.h. */
+#include "namespaces.h"
+
+#include "ask.h"
+
+#include "client/namespace_choice.h"
+#include "queries/cluster.h"
+
+#include <stdlib.h>
+
+/* These commands use keys, secrets and jobs of the cluster itself, or need the stored names of all work. */
+static bool is_for_whole_cluster(const struct command_line *command)
+{
+	static const char *const nouns[] = {
+		"backup",   "ingress", "notices", "heartbeat", "registry",       "node",   "member", "machine",
+		"snapshot", "store",   "recover", "host-path", "cluster-secret", "copies", "doctor", "slurm"};
+	struct slice first = {command->words, strcspn(command->words, " ")};
+	for (size_t i = 0; i < sizeof nouns / sizeof *nouns; i++) {
+		if (slice_is(first, nouns[i]))
+			return true;
+	}
+	return false;
+}
+
+int choose_namespace(struct context *context, const struct command_line *command, const char *given)
+{
+	char name[NAMESPACE_MAX + 1];
+	if (is_for_whole_cluster(command)) {
+		context->namespace = NULL;
+		return given == NULL
+		               ? EXIT_DONE
+		               : FAIL_WITH(EXIT_USAGE, "`%s` is for the whole cluster, so it takes no --namespace",
+		                           command->words);
+	}
+	if (namespace_choose(given, name, &context->error) != 0)
+		return FAIL_WITH(EXIT_USAGE, "%s", context->error.text);
+	if (name[0] != '\0' || given != NULL)
+		context->namespace = arena_string(&context->arena, slice_of(name));
+	if (given != NULL) /* The programs that it starts, such as the worker of `dev`, use the same one. */
+		setenv(NAMESPACE_VARIABLE, given, 1);
+	return EXIT_DONE;
+}
+
+void keep_to_one_namespace(struct context *context, const struct arguments *arguments)
+{
+	const char *words = arguments->command->words;
+	bool is_workflow_action = strncmp(words, "workflow ", strlen("workflow ")) == 0 &&
+	                          strcmp(words, "workflow show") != 0;
+	bool changes_many = false;
+	for (int i = 0; i < arguments->given_count; i++) {
+		const char *flag = arguments->given[i].flag->name;
+		changes_many |= strcmp(flag, "--all") == 0 && (is_workflow_action || strcmp(words, "job stop") == 0);
+		changes_many |= strcmp(flag, "--prefix") == 0 && strcmp(words, "kv delete") == 0;
+	}
+	if (changes_many && (context->namespace == NULL || context->namespace[0] == '\0'))
+		context->namespace = NAMESPACE_OWN;
+}
+
+int run_namespace_list(struct context *context, const struct arguments *arguments)
+{
+	(void)arguments;
+	return print_query(context, NAMESPACE_TABLE, NULL, 0);
+}
+
+int run_namespace_delete(struct context *context, const struct arguments *arguments)
+{
+	if (!check_text(arguments->values[0], "the name"))
+		return EXIT_USAGE;
+	int code = need_client(context);
+	if (code == 0 &&
+	    try_ask(context, REQUEST(delete_namespace, DeleteNamespace, .name = unconst(arguments->values[0])), NULL) !=
+	            0)
+		return report(context);
+	return code;
+}
