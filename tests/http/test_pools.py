@@ -61,7 +61,7 @@ class Pools(NodeTest):
         gate, done = self.root / "gate", self.root / "done"
         script = f"until [ -e {gate} ]; do sleep 0.1; done; {CLUSTERCTL} sql 'SELECT 1' && touch {done}"
         self.node.post("/v1/jobs", f"""job clusterd_probe {{
-            exec = {json.dumps(["sh", "-c", script])}  sandbox = false  nodes = ["agent"] }}""")
+            exec = {json.dumps(["sh", "-c", script])}  trusted = true  nodes = ["agent"] }}""")
         until(lambda: len(self.node.sql("SELECT 1 FROM allocation WHERE state = 'running'")) == 2)
         slow = [self.query_for_ever(self.heavy) for _ in range(5)]
         until(lambda: self.waits(self.heavy))
