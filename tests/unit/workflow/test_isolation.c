@@ -134,7 +134,7 @@ static void same_text_gets_a_version_only_for_other_trust(void **state)
 	assert_true(avoids(writers, "clusterd.before-0.11") && avoids(writers, TAG_NO_ISOLATION));
 	assert_int_equal(writers->since, FEATURE_DEFAULT_ISOLATION);
 	const struct definition *admins = registered_by(REGISTRAR_ADMIN, plain);
-	assert_true(admins->version == 3 && admins->job->task_hash == writers->job->task_hash);
+	assert_true(admins->version == 3 && admins->job->task_hash != writers->job->task_hash);
 	assert_true(avoids(admins, "clusterd.before-0.11") && !avoids(admins, TAG_NO_ISOLATION));
 	assert_ptr_equal(registered_by(REGISTRAR_WRITER, plain), admins);
 	stored = registered_by(REGISTRAR_UNRECORDED, sandboxed);
