@@ -69,8 +69,8 @@
 	X("project_service", "{name t.job_name}", "job_name project service", "reason", false) \
 	X("project_source", "{text t.project}", "project", "summary outcome", false) \
 	X("project_definition", "{name t.name}", "name project", "", false) \
-	X("problem_record", "NOT calling_confined() OR iif(t.instance, " OF_INSTANCE ", iif(t.job, " OF_JOB \
-	  ", calling_prefix() <> '' AND {text t.subject}))", "", "", true)
+	X("problem_record", "NOT calling_confined() AND calling_prefix() = '' OR iif(t.instance, " OF_INSTANCE \
+	  ", iif(t.job, " OF_JOB ", calling_prefix() <> '' AND {text t.subject}))", "", "cause remedy", true)
 /* clang-format on */
 
 #endif

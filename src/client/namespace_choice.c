@@ -30,7 +30,8 @@ static int read_file(const char *path, char ret_name[NAMESPACE_MAX + 1], struct 
 	return take((struct slice){text, size}, path, ret_name, error);
 }
 
-/* The file of another user, as in /tmp, must not redirect this user's commands. */
+/* The file of another user, as in /tmp, must not redirect this user's commands. Ignoring it could send those
+ * that are meant for staging to production. */
 static int find_file(char ret_name[NAMESPACE_MAX + 1], struct error *error)
 {
 	char path[PATH_MAX + sizeof "/" NAMESPACE_FILE];
@@ -38,8 +39,12 @@ static int find_file(char ret_name[NAMESPACE_MAX + 1], struct error *error)
 	for (char *end = getcwd(path, PATH_MAX) != NULL ? path + strlen(path) : NULL; end != NULL;
 	     *end = '\0', end = strrchr(path, '/')) {
 		memcpy(end, "/" NAMESPACE_FILE, sizeof "/" NAMESPACE_FILE);
-		if (stat(path, &status) == 0 && S_ISREG(status.st_mode) && status.st_uid == geteuid())
+		if (stat(path, &status) != 0 || !S_ISREG(status.st_mode))
+			continue;
+		if (status.st_uid == geteuid())
 			return read_file(path, ret_name, error);
+		return error_set(error, ERR_INVALID,
+		                 "%s belongs to another user; set CLUSTERD_NAMESPACE to choose a namespace", path);
 	}
 	return 0;
 }

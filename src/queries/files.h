@@ -46,4 +46,7 @@
 
 /* clang-format on */
 
+/* It fails if the caller cannot see that table. */
+#define HAS_FILE_REFERENCES "SELECT 1 FROM file_reference LIMIT 0"
+
 #endif

@@ -19,6 +19,10 @@
 #define DRY_RUN_UNITS_WITH_REGISTRAR \
 	"SELECT json_object('id', id, 'files', json(files), 'attachments', json(attachments), 'registrar', " SQL_REGISTRAR ")" \
 	" FROM unit ORDER BY id" REUSE_PAGE
+/* A caller sees the names of its own namespace without a prefix. */
+#define DRY_RUN_NAMESPACE \
+	"SELECT files ->> '$[0].prefix', files ->> '$[0].person' FROM process JOIN unit ON id = unit" \
+	" WHERE NOT instr(name, '~') LIMIT 1"
 #define DRY_RUN_RERUNS \
 	"SELECT json_object('workflow', workflow, 'process', process, 'time_ms', time_ms) FROM rerun" REUSE_PAGE
 #define DRY_RUN_SECRETS \

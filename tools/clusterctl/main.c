@@ -424,7 +424,8 @@ static int run_command(const struct command_line *command, struct typed *typed, 
 	}
 	context->arguments = &arguments;
 	int code = arguments_check_text(&arguments, !command->takes_bytes);
-	keep_to_one_namespace(context, &arguments);
+	if (code == EXIT_DONE)
+		code = keep_to_one_namespace(context, &arguments);
 	if (code == EXIT_DONE)
 		code = command->run(context, &arguments);
 	context->arguments = NULL;

@@ -18,7 +18,7 @@ def _checked(name: str, source: str) -> str:
 
 
 def choose_namespace(given: str | None) -> str | None:
-    """Returns `given`, CLUSTERD_NAMESPACE, or the line of the user's own file in the nearest directory that has one."""
+    """Returns `given`, CLUSTERD_NAMESPACE, or the line of the file in the nearest directory that has one."""
     if given is not None:
         return given and _checked(given, "namespace")
     if name := os.environ.get("CLUSTERD_NAMESPACE"):
@@ -28,6 +28,8 @@ def choose_namespace(given: str | None) -> str | None:
     except FileNotFoundError:
         return None
     for path in (directory / FILE_NAME for directory in (here, *here.parents)):
-        if os.path.isfile(path) and (not hasattr(os, "geteuid") or path.stat().st_uid == os.geteuid()):
+        if os.path.isfile(path):
+            if hasattr(os, "geteuid") and path.stat().st_uid != os.geteuid():
+                raise Error(f"{path} belongs to another user; set CLUSTERD_NAMESPACE to choose a namespace")
             return _checked(path.read_text(errors="replace").rstrip(), str(path))
     return None

@@ -33,22 +33,25 @@ function checkNamespace(name: string, source: string): string {
   );
 }
 
-function isOwnFile(path: string): boolean {
+function ownerOfFile(path: string): number | undefined {
   try {
     const status = statSync(path);
-    return status.isFile() && status.uid === (process.geteuid?.() ?? status.uid);
+    return status.isFile() ? status.uid : undefined;
   } catch {
-    return false;
+    return undefined;
   }
 }
 
-/** Returns `given`, CLUSTERD_NAMESPACE, or the line of the user's own file in the nearest directory that has one. */
+/** Returns `given`, CLUSTERD_NAMESPACE, or the line of the file in the nearest directory that has one. */
 function chooseNamespace(given: string | undefined): string | undefined {
   if (given !== undefined) return given && checkNamespace(given, "namespace");
   if (process.env.CLUSTERD_NAMESPACE) return checkNamespace(process.env.CLUSTERD_NAMESPACE, "CLUSTERD_NAMESPACE");
   for (let directory = process.cwd(); ; directory = dirname(directory)) {
     const path = join(directory, ".clusterd-namespace");
-    if (isOwnFile(path)) return checkNamespace(readFileSync(path, "utf8").trimEnd(), path);
+    const owner = ownerOfFile(path);
+    if (owner !== undefined && owner !== (process.geteuid?.() ?? owner))
+      throw new ClusterdError(`${path} belongs to another user; set CLUSTERD_NAMESPACE to choose a namespace`);
+    if (owner !== undefined) return checkNamespace(readFileSync(path, "utf8").trimEnd(), path);
     if (directory === dirname(directory)) return undefined;
   }
 }

@@ -172,9 +172,10 @@ bool namespace_check_request(const struct request *request)
 		               "permission denied: token \"%s\" is confined to the namespace %s, which excludes %s",
 		               caller->name, message->namespace_name, closed);
 	else if (!is_default && needs_stored_names(message))
-		request_refuse(request, ERR_UNSUPPORTED,
-		               "%s is for the whole cluster; repeat it without a namespace, and write names as %s~NAME",
-		               closed, message->namespace_name);
+		request_refuse(
+			request, ERR_UNSUPPORTED,
+			"%s is for the whole cluster; repeat it without a namespace, and write names as NAMESPACE~NAME",
+			closed);
 	else
 		return true;
 	return false;

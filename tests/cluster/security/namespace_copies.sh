@@ -69,6 +69,25 @@ same "the namespaces are listed" "$(ctl namespace list | tail -n +2 | cut -d ' '
 mkdir -p project/deep && echo team >project/.clusterd-namespace
 same "a file chooses one" "$(cd project/deep && ctl kv get setting)" hidden-team
 same "the variable comes first" "$(cd project && CLUSTERD_NAMESPACE=staging ctl kv get setting)" hidden-staging
+has "a restore refuses a chosen namespace" "$(cd project && ctl backup restore --volume db/data --replace 2>&1)" "names as team~NAME"
+if [ "$(id -u)" = 0 ] && chown nobody project/.clusterd-namespace; then
+	has "the file of another user is refused" "$(cd project && ctl kv get setting 2>&1)" "belongs to another user"
+	has "by Python too" "$(cd project && PYTHONPATH=$here/../../../sdk/python CLUSTERD_DATA_DIR=$data \
+		python3 -Bc 'import clusterd; clusterd.Client().sql("SELECT 1")' 2>&1)" "belongs to another user"
+fi
+has "a stored name does not get a key of default" "$(ctl workflow start team~Hold --key other 2>&1)" "another namespace"
+has "a bulk action refuses one" "$(ctl workflow cancel --all -p team~Hold --yes 2>&1)" "--namespace team -p Hold"
+has "files are listed only for the cluster" "$(as team file list)" "belong to the whole cluster"
+echo 'process Dry() -> Text { exec = ["echo"]  secrets = {A: "password"}  stdout = text  cache = 1h } workflow Wet() -> Text { Dry() }' >dry.flow
+as staging run dry.flow >/dev/null
+has "a dry run finds the results of its namespace" "$(as staging run dry.flow --dry-run | xargs)" "reuse Dry 1"
+mkdir app && echo 'import clusterd; w = clusterd.Worker(); w.task(name="One")(lambda: 1); w.run()' >app/w.py
+deploy=(deploy --name app --workflows Mail --token-env TOKEN --env "PYTHONPATH=$here/../../../sdk/python" -- python3 -B w.py)
+has "a deployment creates its app token" "$(cd app && of apps "${deploy[@]}")" "created the token"
+same "once" "$(cd app && of apps "${deploy[@]}" | grep -c "created the token")" 0
+of apps token create apps --role write >apps.token
+(cd app && as ../apps "${deploy[@]}") >out || fail "a confined token cannot repeat the deployment: $(cat out)"
+of apps job stop app >/dev/null
 ctl kv put 'old~key' text >/dev/null
 has "a prefix of ordinary keys cannot become one" "$(of old kv put a b)" "has keys that begin with that name"
 same "and stays ordinary" "$(as default kv get 'old~key')" text

@@ -22,16 +22,36 @@ static bool is_for_whole_cluster(const struct command_line *command)
 	return false;
 }
 
+/* These change the volumes and paths of jobs. A name that was meant for a chosen namespace would be that of `default`. */
+static bool takes_stored_names(const struct command_line *command)
+{
+	return strcmp(command->words, "backup restore") == 0 ||
+	       strncmp(command->words, "host-path", strlen("host-path")) == 0;
+}
+
+static int keep_to_stored_names(struct context *context, const struct command_line *command, const char *given)
+{
+	char name[NAMESPACE_MAX + 1] = "";
+	if (takes_stored_names(command) && namespace_choose(given, name, &context->error) != 0)
+		return FAIL_WITH(EXIT_USAGE, "%s", context->error.text);
+	const char *chosen = given != NULL                  ? given
+	                     : !takes_stored_names(command) ? ""
+	                     : name[0] != '\0'              ? name
+	                                                    : context->namespace;
+	context->namespace = NULL;
+	if (chosen == NULL || namespace_prefix(chosen, (char[NAME_PREFIX_SIZE]){0}).size == 0)
+		return EXIT_DONE;
+	return FAIL_WITH(EXIT_USAGE,
+	                 "`%s` is for the whole cluster, but the namespace %s is chosen; repeat it with `--namespace "
+	                 "default`, and write names as %s~NAME",
+	                 command->words, chosen, chosen);
+}
+
 int choose_namespace(struct context *context, const struct command_line *command, const char *given)
 {
 	char name[NAMESPACE_MAX + 1];
-	if (is_for_whole_cluster(command)) {
-		context->namespace = NULL;
-		return given == NULL
-		               ? EXIT_DONE
-		               : FAIL_WITH(EXIT_USAGE, "`%s` is for the whole cluster, so it takes no --namespace",
-		                           command->words);
-	}
+	if (is_for_whole_cluster(command))
+		return keep_to_stored_names(context, command, given);
 	if (namespace_choose(given, name, &context->error) != 0)
 		return FAIL_WITH(EXIT_USAGE, "%s", context->error.text);
 	if (name[0] != '\0' || given != NULL)
@@ -41,7 +61,7 @@ int choose_namespace(struct context *context, const struct command_line *command
 	return EXIT_DONE;
 }
 
-void keep_to_one_namespace(struct context *context, const struct arguments *arguments)
+int keep_to_one_namespace(struct context *context, const struct arguments *arguments)
 {
 	const char *words = arguments->command->words;
 	bool is_workflow_action = strncmp(words, "workflow ", strlen("workflow ")) == 0 &&
@@ -52,8 +72,17 @@ void keep_to_one_namespace(struct context *context, const struct arguments *argu
 		changes_many |= strcmp(flag, "--all") == 0 && (is_workflow_action || strcmp(words, "job stop") == 0);
 		changes_many |= strcmp(flag, "--prefix") == 0 && strcmp(words, "kv delete") == 0;
 	}
-	if (changes_many && (context->namespace == NULL || context->namespace[0] == '\0'))
-		context->namespace = NAMESPACE_OWN;
+	if (!changes_many || (context->namespace != NULL && context->namespace[0] != '\0'))
+		return EXIT_DONE;
+	context->namespace = NAMESPACE_OWN;
+	for (int i = 0; i < arguments->given_count; i++) {
+		const char *value = arguments->given[i].value;
+		if (strcmp(arguments->given[i].flag->name, "--process") == 0 && name_prefix(slice_of(value)).size != 0)
+			return FAIL_WITH(EXIT_USAGE, "--all acts on one namespace; use `--namespace %.*s -p %.*s`",
+			                 SLICE_ARGS(name_namespace(slice_of(value))),
+			                 SLICE_ARGS(name_short(slice_of(value))));
+	}
+	return EXIT_DONE;
 }
 
 int run_namespace_list(struct context *context, const struct arguments *arguments)

@@ -9,6 +9,7 @@
 #include "client/client.h"
 #include "jobs/job_query.h"
 #include "wire/content.h"
+#include "records/namespace.h"
 #include "records/version.h"
 #include "queries/builds.h"
 #include "queries/cluster.h"
@@ -35,10 +36,21 @@ static int find_token(struct context *context, const char *name, bool *ret_exist
 {
 	struct slice secret, tokens;
 	int code = try_row(context, SQL(SECRET_EXISTS, name), &secret);
-	if (code != 0 || (code = try_json(context, REQUEST(list_tokens, ListTokens, NO_FIELDS), &tokens)) != 0)
+	if (code != 0)
 		return code;
+	code = try_json(context, REQUEST(list_tokens, ListTokens, NO_FIELDS), &tokens);
+	if (code == ERR_DENIED && secret.size != 0) { /* A confined token can neither list nor replace it. */
+		*ret_exists = *ret_works = true;
+		return 0;
+	}
+	if (code != 0)
+		return code;
+	char stored[TOKEN_NAME_MAX + NAME_PREFIX_SIZE + 1];
+	const char *namespace = context->namespace != NULL ? context->namespace : "";
+	bool has_suffix = namespace_prefix(namespace, (char[NAME_PREFIX_SIZE]){0}).size != 0;
+	snprintf(stored, sizeof stored, "%s%s%s", name, has_suffix ? "@" : "", has_suffix ? namespace : "");
 	JSON_EACH (token, tokens) {
-		if (!json_is(json_get(token, "name"), name))
+		if (!json_is(json_get(token, "name"), stored))
 			continue;
 		*ret_exists = true;
 		*ret_works = secret.size != 0 && json_is(json_get(token, "state"), "active");

@@ -58,8 +58,11 @@ static int register_locally(struct dry_run *run, const struct arguments *argumen
 	struct registration registration;
 	struct local_unit unit;
 	int code = local_unit_read(run->context, arguments, &unit);
-	for (size_t i = 0; i < unit.source_count && code == 0; i++)
+	for (size_t i = 0; i < unit.source_count && code == 0; i++) {
+		unit.sources[i].prefix = run->prefix;
+		unit.sources[i].person = run->person;
 		code = hidden_lines_check(unit.sources[i].path, unit.sources[i].text, &run->context->error);
+	}
 	if (code == 0)
 		code = pin_images(run, &unit);
 	if (code == 0)
@@ -72,7 +75,7 @@ static int register_locally(struct dry_run *run, const struct arguments *argumen
 	json_begin_array(&json, "processes");
 	for (uint32_t i = 0; i < registration.count; i++) {
 		json_begin_object(&json, NULL);
-		json_write_slice(&json, "name", registration.entries[i].definition->name);
+		json_write_slice(&json, "name", name_short(registration.entries[i].definition->name));
 		json_write_string(&json, "kind", definition_kind_name(registration.entries[i].definition->kind));
 		json_end_object(&json);
 	}
@@ -90,7 +93,8 @@ static int find_workflow(struct dry_run *run, const char *word)
 	int code = parse_version(word, &name, &version, &context->error);
 	if (code != 0)
 		return code;
-	context->dry_workflow = registry_find(forecast_registry(&run->forecast), slice_of(name), version);
+	context->dry_workflow = registry_find(forecast_registry(&run->forecast),
+	                                      name_with_prefix(&context->arena, run->prefix, slice_of(name)), version);
 	mem_free(name);
 	if (context->dry_workflow == NULL || context->dry_workflow->program == NULL)
 		return error_set(&context->error, ERR_NOT_FOUND, "no .flow file defines a workflow %s", word);
@@ -113,8 +117,12 @@ static int start(struct dry_run *run, const Clusterd__Wire__Start *body, struct 
 			forecast_registry(&run->forecast), workflow,
 			(struct reuse_request){body->resume, body->no_cache, body->rerun, body->keep_failed, false},
 			&options, &warning, error);
-	if (warning.size != 0)
-		print_error("warning: %s", buffer_string(&warning));
+	if (warning.size != 0) {
+		struct buffer shown = BUFFER_EMPTY;
+		namespace_omit(run->prefix, buffer_slice(&warning), &shown);
+		print_error("warning: %s", buffer_string(&shown));
+		buffer_finish(&shown);
+	}
 	if (body->key[0] != '\0')
 		print_error("warning: the dry run assumes that no workflow has this --key yet");
 	if (code == 0)

@@ -7,10 +7,12 @@
 
 #include "base/name_map.h"
 #include "coordinator/forecast.h"
+#include "records/namespace.h"
 
 struct dry_run {
 	struct context *context;
-	struct catalog *catalog; /* the scratch one */
+	struct catalog *catalog;     /* the scratch one */
+	struct slice prefix, person; /* These are as in struct source_file. The forecast has stored names. */
 	struct forecast forecast;
 	struct name_map fetched; /* keys */
 	struct name_map earlier; /* for the hash of a call's arguments, a row of DRY_RUN_EARLIER_CALLS */

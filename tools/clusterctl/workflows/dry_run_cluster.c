@@ -153,10 +153,16 @@ static int copy_unit(struct dry_run *run, struct slice row)
 	return check_written(run, catalog_unit_insert(run->catalog, &unit, 0));
 }
 
+static struct slice stored_name(struct dry_run *run, struct slice row, const char *member)
+{
+	struct arena *arena = &run->context->arena;
+	return name_with_prefix(arena, run->prefix, slice_of(json_keep(arena, json_get(row, member))));
+}
+
 static int copy_secret(struct dry_run *run, struct slice row)
 {
 	const struct catalog_secret secret = {
-		.name = slice_of(json_keep(&run->context->arena, json_get(row, "name"))),
+		.name = stored_name(run, row, "name"),
 		.version = (uint64_t)json_get_number(row, "version"),
 		.created_ms = json_get_number(row, "created_ms"),
 	};
@@ -165,10 +171,8 @@ static int copy_secret(struct dry_run *run, struct slice row)
 
 static int copy_rerun(struct dry_run *run, struct slice row)
 {
-	struct arena *arena = &run->context->arena;
-	return check_written(run, catalog_rerun_put(run->catalog, slice_of(json_keep(arena, json_get(row, "workflow"))),
-	                                            slice_of(json_keep(arena, json_get(row, "process"))),
-	                                            json_get_number(row, "time_ms")));
+	return check_written(run, catalog_rerun_put(run->catalog, stored_name(run, row, "workflow"),
+	                                            stored_name(run, row, "process"), json_get_number(row, "time_ms")));
 }
 
 static int open_forecast(struct dry_run *run, struct slice cluster)
@@ -184,7 +188,12 @@ static int open_forecast(struct dry_run *run, struct slice cluster)
 int dry_run_open(struct dry_run *run)
 {
 	bool has_registrars = cluster_has_feature(run->context, FEATURE_DEFAULT_ISOLATION) > 0;
-	int code = read_rows(run, has_registrars ? DRY_RUN_UNITS_WITH_REGISTRAR : DRY_RUN_UNITS, NULL, copy_unit);
+	struct slice row;
+	int code = try_row(run->context, SQL(DRY_RUN_NAMESPACE), &row);
+	run->prefix = slice_of(cell_text(run->context, row, 0));
+	run->person = slice_of(cell_text(run->context, row, 1));
+	if (code == 0)
+		code = read_rows(run, has_registrars ? DRY_RUN_UNITS_WITH_REGISTRAR : DRY_RUN_UNITS, NULL, copy_unit);
 	if (code == 0)
 		code = read_rows(run, DRY_RUN_SECRETS, NULL, copy_secret);
 	if (code == 0)

@@ -77,7 +77,7 @@ static void write_object(struct json_writer *json, const struct forecast_step *s
 {
 	json_begin_object(json, NULL);
 	json_write_string(json, "action", actions[step->action]);
-	json_write_slice(json, "process", step->process->name);
+	json_write_slice(json, "process", name_short(step->process->name));
 	write_optional(json, "calls", step->calls);
 	json_write_string(json, "reason", reason);
 	json_write_raw(json, "args", step->args != NULL ? text_slice(step->args) : SLICE("null"));
@@ -90,7 +90,7 @@ static void write_row(struct json_writer *json, const struct forecast_step *step
 {
 	json_begin_array(json, NULL);
 	json_write_string(json, NULL, actions[step->action]);
-	json_write_slice(json, NULL, step->process->name);
+	json_write_slice(json, NULL, name_short(step->process->name));
 	json_write_string(json, NULL, step->calls != 0 ? DECIMAL(step->calls) : "?");
 	json_write_string(json, NULL, reason);
 	write_short_value(json, step->args != NULL ? step->args->data : NULL);

@@ -93,6 +93,10 @@ int run_file_list(struct context *context, const struct arguments *arguments)
 		code = need_row(context, "workflow", "pi_instance", DECIMAL(id));
 	if (code != 0)
 		return code;
+	if (try_row(context, SQL(HAS_FILE_REFERENCES), &(struct slice){0}) == ERR_INVALID)
+		return FAIL_WITH(EXIT_FAILED,
+		                 "stored files belong to the whole cluster, so listing them needs at least "
+		                 "the role read, and no namespace");
 	output_keep_cells_whole();
 	if (flag_given(arguments, "--missing"))
 		return list_missing(context, id);

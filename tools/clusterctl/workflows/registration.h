@@ -27,7 +27,7 @@ int register_applied(struct context *context, const char *const *paths, size_t c
 int register_for_run(struct context *context, const struct arguments *arguments, struct buffer *ret_json);
 /* The same files with their attachments, as a registration would have them. The caller frees the list and the arena. */
 struct local_unit {
-	const struct source_file *sources;
+	struct source_file *sources;
 	size_t source_count;
 	struct attachment *attachments;
 	size_t attachment_count;

@@ -330,6 +330,12 @@ int accept_start_args(const struct node *node, const struct definition *definiti
 	if (name_short(slice_of(key)).size > KEY_MAX)
 		return error_set(error, ERR_LIMIT, "idempotency key must be at most %d bytes, not %zu", KEY_MAX,
 		                 strlen(key));
+	struct slice prefix = name_prefix(definition->name);
+	if (key[0] != '\0' && prefix.size != 0 && !slice_equal(prefix, name_prefix(slice_of(key))))
+		return error_set(error, ERR_INVALID,
+		                 "the key would be that of another namespace than %.*s; choose its namespace, and omit the "
+		                 "prefix",
+		                 SLICE_ARGS(definition->name));
 	uint64_t version = machine_version(node->machine);
 	int code = json.size <= limit ? definition_accept_sent_args(version, definition, json, ret_args, error) : 0;
 	size_t size = json.size <= limit ? ret_args->size : json.size; /* defaults are filled in */
