@@ -76,7 +76,7 @@ static void renew_uploads(struct context *context)
 	if (monotonic_ms() - uploads.renewed < RENEW_MS + RENEW_MS_PER_FILE * (msec)uploads.files.count)
 		return;
 	for (size_t i = 0; i < uploads.files.count; i++) {
-		if (try_ask(context, REQUEST(find_file, FindFile, .hash = uploads.files.all[i].hash), NULL) != 0)
+		if (!cluster_has_file(context, uploads.files.all[i].hash))
 			break; /* The write that needs the file reports it. */
 	}
 	uploads.renewed = monotonic_ms();
@@ -242,11 +242,23 @@ static int find_file(struct context *context, Clusterd__Wire__ReadProgram *read,
 	return 0;
 }
 
+static int find_with_proof(struct context *context, Clusterd__Wire__ReadProgram *read, struct buffer *proof,
+                           uint64_t *ret_size)
+{
+	int code = find_file(context, read, ret_size);
+	if (code == ERR_DENIED && (code = ask_for_proof(context, read, proof)) == 0)
+		code = find_file(context, read, ret_size);
+	return code;
+}
+
 bool cluster_has_file(struct context *context, const char *hash)
 {
 	Clusterd__Wire__ReadProgram read = {.hash = unconst(hash)};
+	struct buffer proof = BUFFER_EMPTY;
 	uint64_t size;
-	return find_file(context, &read, &size) == 0;
+	int code = find_with_proof(context, &read, &proof, &size);
+	buffer_finish(&proof);
+	return code == 0;
 }
 
 int download_into(struct context *context, const char *hash, int descriptor, const char *name)
@@ -260,9 +272,7 @@ int download_into(struct context *context, const char *hash, int descriptor, con
 	body.hash = unconst(hash);
 	body.size = PIECE_SIZE;
 	struct buffer proof = BUFFER_EMPTY;
-	int code = find_file(context, &body, &size);
-	if (code == ERR_DENIED && (code = ask_for_proof(context, &body, &proof)) == 0)
-		code = find_file(context, &body, &size);
+	int code = find_with_proof(context, &body, &proof, &size);
 	while (code == 0 && body.offset < size) {
 		struct reply reply;
 		if (!isatty(descriptor))

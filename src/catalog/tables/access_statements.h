@@ -3,6 +3,11 @@
 #define CLUSTERD_CATALOG_ACCESS_STATEMENTS_H
 
 /* clang-format off */
+#define OLDEST_UPLOADS \
+	"(hash, owner) IN (SELECT hash, owner FROM file_upload WHERE time_ms < ?1 ORDER BY time_ms, hash, owner LIMIT 2)"
+/* What a namespace has uploaded is its own for as long as the file is stored. */
+#define UPLOAD_LASTS \
+	"(owner GLOB '*~[*]' AND EXISTS (SELECT 1 FROM stored_file WHERE hash_prefix = substr(file_upload.hash, 1, 32)))"
 #define ACCESS_STATEMENTS(X) \
 	X(STATEMENT_REVOCATION_READ, "SELECT revoked_ms FROM link_revocation WHERE target = ?1") \
 	X(STATEMENT_REVOCATION_COUNT, "SELECT count(*) FROM link_revocation WHERE target <> ?1") \
@@ -18,8 +23,10 @@
 	X(STATEMENT_RANGE_FILE_OWNERS, "DELETE FROM file_owner WHERE instance BETWEEN ?1 AND ?2") \
 	X(STATEMENT_FILE_UPLOAD_PUT, "INSERT OR REPLACE INTO file_upload (hash, owner, time_ms) VALUES (?1, ?2, ?3)") \
 	X(STATEMENT_FILE_UPLOAD_HAS, "SELECT 1 FROM file_upload WHERE hash = ?1 AND owner = ?2") \
-	X(STATEMENT_FILE_UPLOADS_EXPIRE, "DELETE FROM file_upload WHERE (hash, owner) IN" \
-	  " (SELECT hash, owner FROM file_upload WHERE time_ms < ?1 ORDER BY time_ms, hash, owner LIMIT 2)")
+	X(STATEMENT_FILE_UPLOADS_RENEW, "UPDATE file_upload SET time_ms = ?2 WHERE " OLDEST_UPLOADS " AND " UPLOAD_LASTS) \
+	X(STATEMENT_FILE_UPLOADS_EXPIRE, "DELETE FROM file_upload WHERE " OLDEST_UPLOADS " AND NOT " UPLOAD_LASTS) \
+	X(STATEMENT_FILE_HASH_COMPLETE, "SELECT hash FROM file_upload WHERE hash BETWEEN ?1 AND ?1 || 'g'" \
+	  " UNION ALL SELECT hash FROM file_owner WHERE hash BETWEEN ?1 AND ?1 || 'g' LIMIT 1")
 /* clang-format on */
 
 #endif

@@ -11,7 +11,9 @@ int catalog_file_owner_put(struct catalog *catalog, struct slice hash, struct sl
 
 int catalog_file_upload_put(struct catalog *catalog, struct slice hash, struct slice owner, msec now, msec expired)
 {
-	int result = STATEMENT_RUN(catalog, STATEMENT_FILE_UPLOADS_EXPIRE, sql_number(expired));
+	int result = STATEMENT_RUN(catalog, STATEMENT_FILE_UPLOADS_RENEW, sql_number(expired), sql_number(now));
+	if (result == 0)
+		result = STATEMENT_RUN(catalog, STATEMENT_FILE_UPLOADS_EXPIRE, sql_number(expired));
 	return result != 0 ? result
 	                   : STATEMENT_RUN(catalog, STATEMENT_FILE_UPLOAD_PUT, sql_name(hash), sql_name(owner),
 	                                   sql_number(now));
@@ -37,6 +39,11 @@ int catalog_file_has_owner(struct catalog *catalog, struct slice hash, struct sl
 	} while (result == 1 && !name_patterns_match(patterns, buffer_slice(&name)));
 	buffer_finish(&name);
 	return result;
+}
+
+int catalog_file_complete_hash(struct catalog *catalog, struct slice digits, struct buffer *out)
+{
+	return STATEMENT_TEXT(catalog, STATEMENT_FILE_HASH_COMPLETE, out, sql_name(digits));
 }
 
 int catalog_file_has_upload(struct catalog *catalog, struct slice hash, struct slice owner)

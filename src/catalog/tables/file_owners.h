@@ -11,5 +11,7 @@ int catalog_file_upload_put(struct catalog *catalog, struct slice hash, struct s
 /* These two return 1, 0 or an ERR_ code. */
 int catalog_file_has_owner(struct catalog *catalog, struct slice hash, struct slice patterns);
 int catalog_file_has_upload(struct catalog *catalog, struct slice hash, struct slice owner);
+/* Returns 1 and appends the hash that begins with the digits, or 0 if neither table has one. */
+int catalog_file_complete_hash(struct catalog *catalog, struct slice digits, struct buffer *out);
 
 #endif

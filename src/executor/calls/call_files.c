@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "executor/calls/call.h"
 #include "workflow/types/file_layout.h"
+#include "records/namespace.h"
 
 static void enter(struct call *call, struct transfer *transfer)
 {
@@ -97,6 +98,7 @@ bool call_collect_files(struct call *call, struct slice shape, struct slice valu
 	bool pooled = child_directory != NULL;
 	struct transfer *transfer = transfer_create(pooled ? child_directory : call->directory, on_collected, call);
 	transfer->isolated = call->isolated;
+	transfer->only_paths = name_prefix(call->process->name).size != 0;
 	transfer_add_results(transfer, shape, value, pooled && !call->isolated ? call->directory : NULL, !pooled);
 	transfer = transfer_start(transfer, &call->executor->options.store);
 	if (transfer == NULL)

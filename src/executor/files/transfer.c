@@ -72,6 +72,8 @@ static int add_result(void *context, struct slice value, struct buffer *out)
 	struct transfer *transfer = context;
 	struct stat status;
 	(void)out;
+	if (transfer->only_paths && json_kind(value) == JSON_OBJECT && transfer->failure == NULL)
+		transfer->failure = keep(transfer, SLICE("in a namespace, a step must return the path of a file"));
 	if (json_kind(value) != JSON_STRING)
 		return 0;
 	json_unquote(&path, value);

@@ -24,6 +24,7 @@ struct transfer {
 	const char *directory; /* that the paths are relative to */
 	const char *other;     /* collected paths may also lead into this directory; may be NULL */
 	bool disposable;       /* nothing uses the directories any more, so their files need not be copied */
+	bool only_paths;       /* A result cannot name a stored file, which may be that of another namespace. */
 	bool isolated;         /* the step must not share a file with the store, so its results are copied */
 	bool lasting;          /* the placed files outlive a step, so no other transfer waits for their space */
 	const char *failure;   /* known from the start; the store only reports it */

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "wire/crypto/credential.h"
 #include "wire/pool_users.h"
+#include "wire/file_rights.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -99,9 +100,23 @@ static struct upload *find(const struct programs *programs, uint64_t id, uint64_
 	return upload != NULL && upload->connection == connection && !upload->doomed ? upload : NULL;
 }
 
+/* Such a caller must show the content, and must not learn whether the node has it. */
 static bool is_scoped(const Clusterd__Wire__Request *request)
 {
-	return request->caller != NULL && token_role_is_scoped(request->caller->role);
+	return request->caller != NULL &&
+	       (token_role_is_scoped(request->caller->role) || request_has_only_own_files(request));
+}
+
+/* An unconfined caller gets a proof too, so that it claims the file for the namespace that it has chosen. */
+static void answer_is_here(struct programs *programs, uint64_t connection, uint32_t stream,
+                           const Clusterd__Wire__Request *request)
+{
+	const Clusterd__Wire__UploadProgram *body = request->upload_program;
+	struct buffer proof = BUFFER_EMPTY;
+	if (namespace_has_prefix(request->namespace_name))
+		programs->handler.prove(programs->context, (unsigned char[TOKEN_IDENTITY_SIZE]){0}, body->hash, &proof);
+	answer(programs, connection, stream, 0, body->size, body->size, body->hash, buffer_string(&proof));
+	buffer_finish(&proof);
 }
 
 static void begin(struct programs *programs, uint64_t connection, uint32_t stream, const Clusterd__Wire__Request *request)
@@ -118,8 +133,8 @@ static void begin(struct programs *programs, uint64_t connection, uint32_t strea
 		upload->id = random_next(&programs->random);
 	upload->programs = programs;
 	upload->connection = connection;
-	upload->scoped = is_scoped(request);
-	if (upload->scoped)
+	upload->scoped = is_scoped(request) || namespace_has_prefix(request->namespace_name);
+	if (is_scoped(request))
 		memcpy(upload->identity, request->caller->identity.data, sizeof upload->identity);
 	upload->part = part_create(programs, body->hash, body->size, is_written, upload);
 	HASH_ADD(hh, programs->uploads, id, sizeof upload->id, upload);
@@ -164,8 +179,8 @@ void upload_request(struct programs *programs, uint64_t connection, uint32_t str
 		answer(programs, connection, stream, 0, 0, body->size, NULL, "");
 	else if (body->upload != 0)
 		go_on(programs, connection, stream, body, payload);
-	else if (!is_scoped(request) && program_is_here(programs, body->hash, body->size)) /* It must show the content. */
-		answer(programs, connection, stream, 0, body->size, body->size, body->hash, "");
+	else if (!is_scoped(request) && program_is_here(programs, body->hash, body->size))
+		answer_is_here(programs, connection, stream, request);
 	else if (payload.size != 0)
 		program_refuse(programs, connection, stream, ERR_INVALID, "the request that starts an upload must not contain data");
 	else

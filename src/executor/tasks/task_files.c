@@ -11,6 +11,7 @@
 #include "executor/tasks/allocations_internal.h"
 #include "os/file.h"
 #include "process/launch.h"
+#include "records/namespace.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -208,6 +209,7 @@ enum task_outcome task_result(struct task *task, struct buffer *ret_value)
 	if (outcome == TASK_OUTCOME_VALUE && json_check(to_slice(task->order->call->result_files), NULL) == 0) {
 		struct transfer *transfer = transfer_create(work, on_collected, task);
 		transfer->isolated = task_is_isolated(task);
+		transfer->only_paths = name_prefix(to_slice(task->order->call->process)).size != 0;
 		transfer_add_results(transfer, to_slice(task->order->call->result_files), buffer_slice(ret_value), NULL,
 		                     true);
 		files_of(task)->transfer = transfer_start(transfer, &task->allocations->options.store);

@@ -5,6 +5,7 @@
 #include "records/version.h"
 #include "wire/crypto/digest.h"
 #include "workflow/types/file_value.h"
+#include "wire/file_rights.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -204,7 +205,8 @@ static void download(struct exchange *exchange)
 	if (transfer == NULL)
 		return;
 	const struct credential *credential = node_credential(exchange->http->node, exchange->identity);
-	if (credential == NULL || !node_needs_file_proof(exchange->http->node, credential->role)) {
+	if (credential == NULL || !(node_needs_file_proof(exchange->http->node, credential->role) ||
+	                            confinement_covers_files(credential->kind, credential->scope.namespace))) {
 		find_file(exchange, NULL, SLICE(""));
 		return;
 	}

@@ -7,8 +7,10 @@
 #include "coordinator/state/jobs/jobs.h"
 #include "node/api/credentials.h"
 #include "node/api/handlers.h"
+#include "node/api/namespace_files.h"
 #include "wire/pool_users.h"
 #include "wire/request.h"
+#include "wire/file_rights.h"
 
 #include <stdio.h>
 
@@ -183,7 +185,7 @@ bool access_check(const struct request *request)
 	if (token_role_is_scoped(role))
 		return scope_check(request);
 	if (role == TOKEN_ROLE_SUBMIT)
-		return person_check(request);
+		return person_check(request) && namespace_check_file(request);
 	bool is_task = caller != NULL && caller->allocation != 0;
 	int own = is_task && (role == TOKEN_ROLE_TASK || !token_role_allows(role, permission))
 	                  ? is_own_allocation(request, caller->allocation)
@@ -199,6 +201,8 @@ bool access_check(const struct request *request)
 		code = token_role_check(name, role, PERMISSION_WRITE, "an idempotency key", &error);
 	if (code != 0)
 		request_refuse(request, code, "%s", error.text);
+	if (code == 0 && request_has_only_own_files(message))
+		return namespace_check_file(request);
 	return code == 0 && (role != TOKEN_ROLE_READ || reader_check_file(request));
 }
 

@@ -133,6 +133,10 @@ static const char *find_global_part(const Clusterd__Wire__Request *message)
 	if (message->body_case == BODY(REVOKE_LINKS) &&
 	    (message->revoke_links->all || message->revoke_links->issuer[0] != '\0'))
 		return "revoking the links of other namespaces";
+	/* Such a watch tells their ids, which the HTTP server does not pass on. */
+	if (message->body_case == BODY(WATCH) && message->watch->instance == 0 && message->caller != NULL &&
+	    !message->caller->shared_session)
+		return "watching all instances";
 	if (message->body_case == BODY(BEGIN_VOLUME) && message->begin_volume->name[0] == '/')
 		return "the files of a node";
 	if ((message->body_case == BODY(PUT_SECRET) && is_ingress_secret(slice_of(message->put_secret->name))) ||

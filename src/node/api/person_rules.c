@@ -68,7 +68,8 @@ bool person_request_is_of_pipeline(const Clusterd__Wire__Request *message)
 	case BODY(DELETE_SECRET):
 	case BODY(LIST_SECRETS):
 	case BODY(UPLOAD_PROGRAM):
-	case BODY(KEEP_PROGRAM):
+	case BODY(CLAIM_FILE):
+	case BODY(OPEN_FILE):
 	case BODY(FIND_FILE):
 	case BODY(READ_PROGRAM):
 		return true;
@@ -82,6 +83,8 @@ static int check_pipeline(const Clusterd__Wire__Request *message, struct error *
 {
 	if (!namespace_is_personal(slice_of(message->namespace_name)))
 		return deny(message, "workflows on a node of release 0.10", error);
+	if (message->body_case == BODY(WATCH) && message->watch->instance == 0 && !message->caller->shared_session)
+		return deny(message, "watching all instances", error);
 	if (scope_is_start(message) && message->start->priority > PERSON_PRIORITY_MAX)
 		return deny(message, "priorities above 50", error);
 	for (size_t i = 0; message->body_case == BODY(REGISTER) && i < message->register_->n_files; i++) {

@@ -11,9 +11,11 @@
 #include "coordinator/state/jobs/job_builds.h"
 #include "node/api/scope_rules.h"
 #include "records/name_patterns.h"
+#include "node/api/namespace_files.h"
 #include "wire/actions.h"
 #include "wire/crypto/secret.h"
 #include "records/unknown_id.h"
+#include "wire/file_rights.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -220,6 +222,8 @@ bool scope_admits(const struct request *request)
 	if (request_link(request, &link))
 		return link_admits(request, &link);
 	if (!namespace_admits(request))
+		return false;
+	if (request_has_only_own_files(message) && !request_is_scoped(request) && !namespace_admits_files(request))
 		return false;
 	if (request_person(request) != NULL)
 		return person_admits(request);

@@ -3,9 +3,10 @@
  * With `serial`, a job also waits for the last unfinished job of its name before it, until there is none.
  *
  * A job that `retention` has deleted counts as having met the condition, because otherwise its end would have stopped the
- * job that waits. A request that names an unknown job is refused. */
+ * job that waits. A request that names an unknown job is refused. A job of another namespace counts as unknown. */
 #include "base/memory.h"
 #include "catalog/tables/jobs/personal_jobs.h"
+#include "catalog/tables/namespaces.h"
 #include "node/jobs/placing_internal.h"
 
 #include <inttypes.h>
@@ -28,6 +29,16 @@ static inline struct job_after_state *state_of(const struct placing *placing)
 }
 
 enum verdict_after { IS_MET, IS_ACTIVE, IS_UNKNOWN_YET, IS_NEVER_MET };
+
+static bool is_foreign(const struct node *node, const struct definition *waiting, uint64_t id)
+{
+	const struct job *job = machine_job(node->machine, id);
+	char prefix[NAME_PREFIX_SIZE];
+	if (job != NULL)
+		return !names_share_namespace(job->definition->name, waiting->name);
+	return catalog_prefix_of_id(node->catalog, ID_OF_JOB, id, prefix) == 1 &&
+	       !slice_is(name_prefix(waiting->name), prefix);
+}
 
 static enum verdict_after judge(const struct node *node, struct job_condition condition, struct buffer *why)
 {
@@ -65,7 +76,9 @@ static enum verdict_after judge_all(const struct node *node, const struct job *j
 	enum verdict_after worst = IS_MET;
 	uint32_t worst_at = 0;
 	for (uint32_t i = 0; i < settings->after_count && worst != IS_NEVER_MET; i++) {
-		enum verdict_after verdict = judge(node, settings->after[i], NULL);
+		enum verdict_after verdict = is_foreign(node, job->definition, settings->after[i].job)
+		                                     ? IS_MET
+		                                     : judge(node, settings->after[i], NULL);
 		worst_at = verdict > worst ? i : worst_at;
 		worst = verdict > worst ? verdict : worst;
 	}
@@ -147,14 +160,15 @@ void job_after_note_end(struct node *node, uint64_t ended)
 	forget(node->placing, awaited);
 }
 
-int job_after_check(const struct node *node, const struct job_settings *settings, struct error *error)
+int job_after_check(const struct node *node, const struct definition *job, struct error *error)
 {
+	const struct job_settings *settings = job->job;
 	struct buffer state = BUFFER_EMPTY, reason = BUFFER_EMPTY;
 	int code = 0;
 	for (uint32_t i = 0; i < settings->after_count && code == 0; i++) {
 		uint64_t id = settings->after[i].job;
-		if (machine_job(node->machine, id) == NULL &&
-		    catalog_job_state(node->catalog, id, &state, &reason) == 0)
+		if (is_foreign(node, job, id) || (machine_job(node->machine, id) == NULL &&
+		                                  catalog_job_state(node->catalog, id, &state, &reason) == 0))
 			code = error_set(
 				error, ERR_NOT_FOUND,
 				"there is no job %" PRIu64 " to start after; it has expired, or has never existed", id);

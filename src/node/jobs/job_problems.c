@@ -308,7 +308,7 @@ static void look_at_batch(const struct node *node, const struct job *job, struct
 	if (facts.unplaced == 0)
 		return;
 	if (job_explain_secrets(node, job, &why) == NULL && !homes_explain(node, job, &why)) {
-		if (placing_check(node, job->definition->job, &error) != 0)
+		if (placing_check(node, job->definition, &error) != 0)
 			buffer_append_string(&why, error.text);
 		else if (scheduler_is_stuck(node->placing->scheduler, job->id))
 			scheduler_explain(node->placing->scheduler, job->id, &why);

@@ -43,7 +43,7 @@ void templates_effect(struct node *node, const struct effect *effect); /* takes 
 void placing_reports(struct node *node, uint64_t member, const Clusterd__Wire__TaskReports *reports,
                      struct slice payload);
 /* Whether a job like this could be placed at all, as far as the leader knows its nodes: 0; ERR_CONFLICT, ERR_NOT_FOUND. */
-int placing_check(const struct node *node, const struct job_settings *settings, struct error *error);
+int placing_check(const struct node *node, const struct definition *job, struct error *error);
 /* Whether a restart would spread the job's tasks more evenly: 0. ERR_EXISTS: they are even already. Otherwise the refusal. */
 int placing_check_rebalance(const struct node *node, uint64_t job, struct error *error);
 /* Proposes that a restored cluster stops waiting for the volumes of this node. False: it does not wait for them. */

@@ -483,14 +483,15 @@ static void refused_effect(struct node *node, const struct effect *effect)
 	tell_job(node, job, false);
 }
 
-int placing_check(const struct node *node, const struct job_settings *settings, struct error *error)
+int placing_check(const struct node *node, const struct definition *job, struct error *error)
 {
+	const struct job_settings *settings = job->job;
 	struct scheduler *scheduler = node->placing->scheduler;
 	int code = task_order_check(settings, settings->count, error);
 	if (code == 0)
 		code = networks_check(node, settings, error);
 	if (code == 0)
-		code = job_after_check(node, settings, error);
+		code = job_after_check(node, job, error);
 	return code == 0 && scheduler != NULL ? scheduler_check(scheduler, settings, settings->count, error) : code;
 }
 

@@ -271,7 +271,7 @@ bool job_order_holds(struct node *node, const struct job *job); /* the same, and
 void job_order_poll(struct node *node, uint64_t job); /* reviews its hold and tries to place it again, shortly */
 
 /* job_after.c */
-int job_after_check(const struct node *node, const struct job_settings *settings, struct error *error);
+int job_after_check(const struct node *node, const struct definition *job, struct error *error);
 void job_after_watch(struct node *node, const struct job *job); /* Call this when the scheduler gets the job. */
 void job_after_note_end(struct node *node, uint64_t ended);
 /* Both return whether a condition is not met. The first also has the job stopped if it never will be. */

@@ -161,6 +161,45 @@ END
 	has "$name sees its own rows" "$seen" "made-in-$name"
 	same "and nothing of the others" "$(grep -oE ".{0,60}(team|staging~|$(echo hidden-team | rev)).{0,30}" <<<"$seen")" ""
 done
+echo hidden-team >data.txt
+file=$(of team file put data.txt) hash=$(sha256sum <data.txt | cut -c 1-64)
+same "an upload belongs to the chosen namespace" "$(as team file get "$hash")" hidden-team
+has "which can list it" "$(http team "/v1/files?starts=${hash:0:3}")" "${hash:0:32}"
+record="{name: \"a\", size: 12, sha256: \"$hash\"}"
+cat >files.flow <<END
+import File
+process Show(input: File) -> Text { exec = ["cat", input]  stdout = text  retries = 0 }
+process Name(file: Json) -> Json { exec = ["echo", file]  retries = 0 }
+process Claim(file: Json) -> File { exec = ["echo", file]  retries = 0 }
+workflow Given(input: File) -> Text { Show(input) }
+workflow Written() -> Text { Show($record) }
+workflow Named() -> Json { Name($record) }
+workflow Claimed() -> File { Claim($record) }
+END
+for name in default staging; do
+	as $name process register files.flow >out || fail "cannot register in $name: $(cat out)"
+	has "$name cannot download the file of another" "$(as $name file get "$hash")" "there is no file with the hash"
+	has "nor over HTTP" "$(http $name "/v1/files/$hash")" "there is no file with the hash"
+	same "nor list it" "$(http $name "/v1/files?starts=${hash:0:3}")" '{"prefixes":[]}'
+	has "nor skip its upload" "$(http $name "/v1/files?size=12&sha256=$hash" -X POST)" '"offset":0'
+	has "nor pass it to a workflow" "$(as $name workflow start Given "$file" --wait)" "has no file with the hash"
+	echo "job taken { program = {path: \"p\", sha256: \"$hash\", size: 12, at: [\"a\"]}  exec = [\"cat\", \"p\"] }" >taken.flow
+	has "nor make it a program" "$(as $name job run taken.flow)" "has no file with the hash"
+	echo "import File process Taken(input: File = $record) -> Text { exec = [\"cat\", input] }" >taken.flow
+	has "nor a default" "$(as $name process register taken.flow)" "has no file with the hash"
+	echo "job late { after = {end: $job}  exec = [\"true\"] }" >late.flow
+	has "nor wait for a job of another" "$(as $name job run late.flow)" "there is no job $job to start after"
+done
+has "a workflow cannot write it as a record" "$(as staging workflow start Written --wait)" "has no file with the hash"
+has "a step can name it" "$(as staging workflow start Named --wait)" "$hash"
+has "but cannot return it" "$(as staging workflow start Claimed --wait)" "must return the path of a file"
+of staging token create app --role app --workflows '*' >app.token
+for name in staging app; do
+	has "so $name does not gain it" "$(as $name file get "$hash")" "there is no file with the hash"
+done
+as app file put data.txt >/dev/null
+has "an upload gives it" "$(as staging workflow start Written --wait)" hidden-team
+ctl token revoke app 2>/dev/null
 has "a confined admin cannot trust work" "$(echo 'job t { exec = ["true"] trusted = true }' >t.flow; as staging job run t.flow)" "permission denied"
 
 ctl workflow cancel --all --state running --yes >/dev/null 2>&1
@@ -171,8 +210,7 @@ kill "${workers[staging]}"
 as staging project remove shop >out || fail "cannot remove the project: $(cat out)"
 as staging workflow cancel --all --state running --yes >/dev/null
 until_true "its work ends" is staging "SELECT count(*) FROM (SELECT finished_ms FROM job UNION ALL SELECT finished_ms FROM pi_instance) WHERE finished_ms IS NULL" 0
-as staging workflow delete --all --state completed --yes >/dev/null
-as staging workflow delete --all --state cancelled --yes >/dev/null
+for state in completed failed cancelled; do as staging workflow delete --all --state $state --yes >/dev/null; done
 as staging volume delete db data >/dev/null
 as staging secret delete password >/dev/null
 as staging kv delete setting >/dev/null

@@ -135,9 +135,9 @@ until_true "her other job fails" state_is "$failed" failed
 read -r allocation node <<<"$(value "SELECT id, node FROM allocation WHERE job = $sleeper")"
 # The second group acts only within the person's namespace.
 open=(continue_exec explain_job explain_workload members query status submit_job)
-open+=(ask await_reply cancel control delete_secret explain_instance find_file find_waiting fork inspect keep_program list_secrets
-	pause_process put_secret read_logs read_program register retry set_queue_limit signal start start_debounced start_extended
-	start_many start_with upload_program wait watch)
+open+=(ask await_reply cancel control delete_secret explain_instance find_waiting fork inspect list_secrets open_file
+	pause_process put_secret read_logs register retry set_queue_limit signal start start_debounced start_extended
+	start_many start_with upload_program wait)
 for via in a c; do
 	same "through $via, only harmless requests are open" "$(run bob as_person requests "$sleeper" "$allocation" "$node" | sort | xargs)" \
 		"$(printf '%s\n' "${open[@]}" | sort | xargs)"

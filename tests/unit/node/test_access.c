@@ -617,6 +617,18 @@ static void a_session_belongs_to_its_token(void **state)
 	assert_int_equal(ask(world, READ, close), ERR_DENIED);
 }
 
+static void a_confined_token_cannot_watch_all_instances(void **state)
+{
+	struct world *world = *state;
+	Clusterd__Wire__Request *watch = request_of(world, BODY(WATCH));
+	struct token_key key = key_of("writing task");
+	node_add_task_credential(world->fixture.node, &key, ALLOCATION + 1, SLICE("web"), TOKEN_ROLE_WRITE);
+	assert_true(log_in(world, UNKNOWN, "writing task"));
+	assert_int_equal(ask(world, UNKNOWN, request_of(world, BODY(LIST_SECRETS))), 0);
+	assert_int_equal(ask(world, UNKNOWN, watch), ERR_DENIED);
+	assert_int_equal(ask(world, WRITE, watch), 0);
+}
+
 static void tokens_end_with_their_connections(void **state)
 {
 	struct world *world = *state;
@@ -791,6 +803,7 @@ int main(void)
 		TEST(a_task_acts_only_for_its_allocation),
 		TEST(only_some_roles_serve_processes),
 		TEST(a_session_belongs_to_its_token),
+		TEST(a_confined_token_cannot_watch_all_instances),
 		TEST(tokens_end_with_their_connections),
 		TEST(cluster_tokens_follow_the_secret),
 		TEST(the_audit_table_is_bounded),

@@ -52,6 +52,16 @@ static void an_open_request_has_closed_options(void **state)
 		DENIED);
 }
 
+static void a_watch_names_its_instance(void **state)
+{
+	(void)state;
+	Clusterd__Wire__Request *watch = REQUEST(watch, Watch, .instance = 7);
+	watch->namespace_name = unconst("user-alice");
+	assert_int_equal(decide(watch), PUBLIC);
+	watch->watch->instance = 0;
+	assert_int_equal(decide(watch), DENIED);
+}
+
 static void the_role_has_a_user_and_no_permission(void **state)
 {
 	(void)state;
@@ -68,6 +78,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_job_is_named_by_its_id),
 		cmocka_unit_test(an_open_request_has_closed_options),
+		cmocka_unit_test(a_watch_names_its_instance),
 		cmocka_unit_test(the_role_has_a_user_and_no_permission),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -2,15 +2,23 @@
  *
  * A scope may use a file that it has uploaded (file_upload), or that was given to a workflow or step whose name it
  * matches (file_owner). A value from a scoped token is refused if it has any other File. Every File inside an instance
- * is therefore rightly there, and is given to whatever the instance passes it to. */
+ * is therefore rightly there, and is given to whatever the instance passes it to.
+ *
+ * The scope of a whole namespace is `NAME~*`. That of `default` is written so too, because `*` is not confined.
+ * A workflow or step can write any File as a record. So a namespace gains a file only by an upload or as the output of
+ * a command, and its workflows cannot pass on any other. */
 #include "coordinator/state/cluster/file_owners.h"
 
 #include "base/json.h"
 #include "base/scan.h"
 #include "records/name_patterns.h"
+#include "records/namespace.h"
 #include "catalog/tables/file_owners.h"
 #include "catalog/tables/jobs/uploads.h"
 #include "coordinator/state/functions/code_internal.h"
+#include "workflow/types/file_value.h"
+
+#include <stdio.h>
 
 #define UPLOAD_KEPT_MS (7 * 24 * 3600 * 1000LL)
 #define HASH_DIGITS 64
@@ -96,37 +104,75 @@ struct gift {
 	struct machine *machine;
 	uint64_t instance;
 	struct slice name;
+	bool is_output;
 };
+
+static struct slice scope_of_prefix(struct slice name, char ret_scope[NAME_PREFIX_SIZE + 1])
+{
+	snprintf(ret_scope, NAME_PREFIX_SIZE + 1, "%.*s*", SLICE_ARGS(name_prefix(name)));
+	return slice_of(ret_scope);
+}
 
 static int give(void *context, struct slice hash)
 {
 	const struct gift *gift = context;
-	return catalog_file_owner_put(gift->machine->catalog, hash, gift->name, gift->instance);
+	char whole[NAME_PREFIX_SIZE + 1];
+	int may = gift->is_output || name_prefix(gift->name).size == 0
+	                  ? 1
+	                  : file_in_scope(gift->machine, hash, scope_of_prefix(gift->name, whole));
+	return may <= 0 ? may : catalog_file_owner_put(gift->machine->catalog, hash, gift->name, gift->instance);
 }
 
 int files_give(struct machine *machine, uint64_t instance, struct slice name, struct slice json)
 {
 	if (machine->version < FEATURE_SCOPED_TOKENS)
 		return 0;
-	return each_file(json, give, &(struct gift){machine, instance, name});
+	return each_file(json, give, &(struct gift){machine, instance, name, false});
+}
+
+static int give_output(void *gift, struct slice value, struct buffer *out)
+{
+	(void)out;
+	return each_file(value, give, gift);
+}
+
+int files_give_outputs(struct machine *machine, const struct call *call, struct slice result)
+{
+	const struct definition *process = call->process;
+	struct gift gift = {machine, call->owner->id, call->owner->workflow->name, true};
+	if (name_prefix(gift.name).size == 0 || call->kind != INSTANCE_CALL_PROCESS || process == NULL ||
+	    process->result_files.size == 0 || process->settings.exec_count + process->settings.pool_count == 0)
+		return 0;
+	return file_values_map(process->result_files, result, give_output, &gift, NULL);
 }
 
 int apply_claim_file(struct machine *machine, const Log__Entry *command)
 {
-	return catalog_file_upload_put(machine->catalog, to_slice(command->claim_file->hash),
-	                               to_slice(command->claim_file->owner), machine->now,
-	                               machine->now - UPLOAD_KEPT_MS);
+	struct slice hash = to_slice(command->claim_file->hash), owner = to_slice(command->claim_file->owner);
+	char whole[NAME_PREFIX_SIZE + 1];
+	msec expired = machine->now - UPLOAD_KEPT_MS;
+	int code = catalog_file_upload_put(machine->catalog, hash, owner, machine->now, expired);
+	if (code != 0 || command->prefix.len == 0 ||
+	    slice_equal(owner, scope_of_prefix(to_slice(command->prefix), whole)))
+		return code;
+	return catalog_file_upload_put(machine->catalog, hash, slice_of(whole), machine->now, expired);
 }
 
 /* --- checking --- */
 
 int file_in_scope(struct machine *machine, struct slice hash, struct slice scope)
 {
-	/* A scope of all workflows may use any file but the private uploads of others. */
-	int restricted = name_patterns_match_all(scope) ? catalog_file_is_private(machine->catalog, hash) : 1;
+	char whole[NAME_PREFIX_SIZE + 1];
+	bool has_all = name_patterns_match_all(scope), is_in_namespace = name_prefix(scope).size != 0;
+	/* A scope of all workflows in the cluster may use any file but the private uploads of others. */
+	int restricted = has_all && !is_in_namespace ? catalog_file_is_private(machine->catalog, hash) : 1;
 	if (restricted <= 0)
 		return restricted == 0 ? 1 : restricted;
 	int found = catalog_file_has_upload(machine->catalog, hash, scope);
+	if (found == 0 && has_all && is_in_namespace && !slice_equal(scope, scope_of_prefix(scope, whole)))
+		found = catalog_file_has_upload(machine->catalog, hash, slice_of(whole));
+	if (slice_is(scope, NAMESPACE_DEFAULT "~*"))
+		scope = SLICE("*");
 	return found != 0 ? found : catalog_file_has_owner(machine->catalog, hash, scope);
 }
 
@@ -140,7 +186,9 @@ static int check_file(void *context, struct slice hash)
 {
 	const struct check *check = context;
 	int found = check->why->code == 0 ? file_in_scope(check->machine, hash, check->scope) : 1;
-	if (found == 0)
+	if (found == 0 && check->scope.size > 2 && memcmp(check->scope.data + check->scope.size - 2, "~*", 2) == 0)
+		error_set(check->why, ERR_DENIED, FILE_OF_OTHERS, SLICE_ARGS(hash));
+	else if (found == 0)
 		error_set(check->why, ERR_DENIED,
 		          "permission denied: the file with the hash %.*s was not given to the workflows of the token; "
 		          "upload it with this token first",
@@ -151,6 +199,27 @@ static int check_file(void *context, struct slice hash)
 int files_check_scope(struct machine *machine, struct slice json, struct slice scope, struct error *why)
 {
 	return each_file(json, check_file, &(struct check){machine, scope, why});
+}
+
+static int check_input(void *check, struct slice value, struct buffer *out)
+{
+	(void)out;
+	return each_file(value, check_file, check);
+}
+
+int files_check_inputs(struct machine *machine, const struct instance_step *step, struct error *why)
+{
+	char whole[NAME_PREFIX_SIZE + 1];
+	int code = 0;
+	for (uint32_t i = 0; i < step->call_count && code == 0; i++) {
+		const struct definition *process = step->calls[i].process;
+		if (step->calls[i].kind != INSTANCE_CALL_PROCESS || process->argument_files.size == 0 ||
+		    name_prefix(process->name).size == 0)
+			continue;
+		code = file_values_map(process->argument_files, text_slice(step->calls[i].args), check_input,
+		                       &(struct check){machine, scope_of_prefix(process->name, whole), why}, NULL);
+	}
+	return code;
 }
 
 /* An answer may publish or return Files that no call has, so those are given to the workflow here. */
@@ -164,7 +233,7 @@ static int admit_result(struct machine *machine, const struct running *running, 
 	int code = scope.data != NULL ? files_check_scope(machine, to_slice(returned->value), scope, &why) : 0;
 	if (code == 0 && why.code == 0 && ref_is_activation(returned->ref))
 		return each_file(to_slice(returned->value), give,
-		                 &(struct gift){machine, running->id, running->workflow->name});
+		                 &(struct gift){machine, running->id, running->workflow->name, false});
 	if (why.code != 0) {
 		returned->failed = returned->final = true;
 		returned->cause = CAUSE_TYPE;

@@ -278,7 +278,16 @@ static int take_steps(struct machine *machine, struct running *running, struct i
 		bool posted = false;
 		bool failed = step->state == INSTANCE_RUNAWAY || step->state == INSTANCE_OVERFLOW ||
 		              (step->state == INSTANCE_FAILED && !running->workflow->scoped);
-		int code = failed ? 0 : take_step(machine, running, step, &posted);
+		struct error why;
+		why.code = 0;
+		int code = failed ? 0 : files_check_inputs(machine, step, &why);
+		if (code == 0 && why.code != 0) {
+			buffer_clear(&machine->scratch);
+			buffer_append_string(&machine->scratch, why.text);
+			return fail_by_limit(machine, running, FAILING_OVERFLOW);
+		}
+		if (code == 0 && !failed)
+			code = take_step(machine, running, step, &posted);
 		if (code != 0)
 			return code;
 		if (!posted)
@@ -318,8 +327,8 @@ int call_return(struct machine *machine, struct call *call, struct text *take_re
 	assert(call->state < CALL_DONE);
 	if (call->kind == INSTANCE_CALL_PROCESS && call->state == CALL_RUNNING)
 		running->running_count--;
-	int code = 0;
-	if (!runs_code(running))
+	int code = files_give_outputs(machine, call, text_slice(take_result));
+	if (code == 0 && !runs_code(running))
 		code = files_give(machine, running->id, running->workflow->name, text_slice(take_result));
 	if (call->kind == INSTANCE_CALL_PROCESS)
 		call_withdraw(machine, call);

@@ -3,6 +3,7 @@
 #include "coordinator/state/owners.h"
 #include "node/api/consistency.h"
 #include "node/api/handlers.h"
+#include "node/api/namespace_files.h"
 #include "node/api/parts.h"
 
 #include "base/json.h"
@@ -119,7 +120,7 @@ static int check_jobs(const struct node *node, const struct registration *regist
 			code = network_aliases_check(node->machine, registration, definition, error);
 		if (code != 0)
 			return code;
-		code = placing_check(node, definition->job, error);
+		code = placing_check(node, definition, error);
 		if (code != 0)
 			error_prefix(error, "job %.*s", SLICE_ARGS(definition->name));
 	}
@@ -178,6 +179,8 @@ static bool check_registration(const struct request *request, const Log__Entry *
 		rates_warn(node->machine, &registration, &diagnostics);
 		reuse_warn_of_retention(node->machine, &registration, &diagnostics);
 		code = check_notice_names(request, &registration, &error);
+		if (code == 0)
+			code = namespace_check_definitions(request, &registration, &error);
 		if (code == 0)
 			code = node_check_zones(node, &registration, &error);
 		if (code == 0)

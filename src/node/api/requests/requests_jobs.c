@@ -69,7 +69,7 @@ void request_dispatch_job(const struct request *request)
 	} else if (job->kind != DEFINITION_JOB) {
 		request_refuse(request, ERR_NOT_FOUND, "%s is a %s; only a job can be dispatched", body->name,
 		               definition_kind_name(job->kind));
-	} else if (placing_check(request->node, job->job, &error) != 0) {
+	} else if (placing_check(request->node, job, &error) != 0) {
 		request_refuse(request, error.code, "%s", error.text);
 	} else if (request_args(request, job, body->key, body->words, body->n_words, &args, NULL)) {
 		Log__Entry command = ENTRY_DISPATCH_JOB();

@@ -50,7 +50,7 @@ static int check_job(const struct node *node, const struct personal_job *job, st
 	if (code != 0)
 		return code;
 	code = people_check_nodes(node, job->owner, job->is_confined, error);
-	code = code != 0 ? code : placing_check(node, compiled.definition.job, error);
+	code = code != 0 ? code : placing_check(node, &compiled.definition, error);
 	if (code == 0)
 		plan_warn_of_misfit(node, &compiled.definition, compiled.definition.job->count, warnings);
 	personal_definition_finish(&compiled);

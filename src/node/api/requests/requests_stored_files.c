@@ -8,8 +8,10 @@
 #include "node/cluster/cluster.h"
 #include "node/jobs/jobs.h"
 #include "records/node_faults.h"
+#include "node/api/namespace_files.h"
 #include "wire/crypto/digest.h"
 #include "workflow/jobs/backup_jobs.h"
+#include "wire/file_rights.h"
 
 /* An SDK asks with so few digits that it does not disclose the hashes in an encrypted value. */
 #define ASKED_DIGITS 3
@@ -126,9 +128,21 @@ void request_record_files(const struct request *request)
 	file_ids_finish(&files);
 }
 
-static void write_prefix(void *json, struct slice prefix)
+struct listing {
+	const struct request *request;
+	struct json_writer *json;
+	int code;
+};
+
+static void write_prefix(void *context, struct slice prefix)
 {
-	json_write_slice(json, NULL, prefix);
+	struct listing *listing = context;
+	const struct request *request = listing->request;
+	int found = request_has_only_own_files(request->message) ? namespace_has_file_with(request, prefix) : 1;
+	if (found < 0)
+		listing->code = found;
+	else if (found == 1)
+		json_write_slice(listing->json, NULL, prefix);
 }
 
 static bool are_starts_of_hashes(struct slice list)
@@ -158,6 +172,7 @@ void request_list_files(const struct request *request)
 {
 	struct buffer text = BUFFER_EMPTY;
 	struct json_writer json = {.out = &text};
+	struct listing listing = {request, &json, 0};
 	int code = 0;
 	if (!are_starts_of_hashes(request->payload)) {
 		request_refuse(request, ERR_INVALID,
@@ -172,10 +187,10 @@ void request_list_files(const struct request *request)
 	for (size_t at = 0; at < request->payload.size && code == 0; at += ASKED_DIGITS + 1)
 		code = catalog_stored_files_with(request->node->catalog,
 		                                 (struct slice){request->payload.data + at, ASKED_DIGITS}, write_prefix,
-		                                 &json);
+		                                 &listing);
 	json_end_array(&json);
 	json_end_object(&json);
-	if (code != 0)
+	if (code != 0 || listing.code != 0)
 		request_catalog_fails(request);
 	else
 		respond_text(request, buffer_slice(&text));
