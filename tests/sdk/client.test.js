@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { mkdtempSync, readFileSync, symlinkSync } from "node:fs";
 import { createServer } from "node:http";
 import { after, before, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { Client, NonRetryableError, TimeoutError, UnavailableError, Worker } from "clusterd";
 import { startNode, TestCluster } from "clusterd/testing";
 
@@ -90,6 +91,18 @@ test("only a request needs a cluster", async () => {
   early.close();
   symlinkSync(node.dataDir, dataDir);
   assert.deepEqual(await early.sql("SELECT 1 AS n"), [{ n: 1 }]);
+});
+
+test("a client and its worker keep to their namespace", async (t) => {
+  const staging = new Client({ dataDir: node.dataDir, namespace: "staging" });
+  const copy = new Worker({ client: staging });
+  copy.workflow("Pay", async () => "paid in staging");
+  const serving = copy.serve();
+  t.after(async () => (copy.stop(), await serving, staging.close()));
+  while ((await staging.sql("SELECT 1 FROM process WHERE name = 'Pay'")).length === 0) await sleep(20);
+  assert.equal(await staging.run("Pay"), "paid in staging");
+  await assert.rejects(client.run("Pay"), /Declined/);
+  assert.deepEqual(await staging.sql("SELECT process FROM pi_instance"), [{ process: "Pay" }]);
 });
 
 /** Without a bound, each of these calls takes an hour. */

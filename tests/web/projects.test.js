@@ -179,3 +179,12 @@ it("follows and searches the logs of a job or a project", async () => {
   await page.getByLabel("Project", { exact: true }).fill("shop");
   await page.getByText('The project shop has no job for a service "alone"').waitFor();
 });
+
+it("shows only the namespace that its menu chooses", async () => {
+  cluster.write("copy.flow", `job copy_web { ${SLEEPS} project = {name: "copy", service: "web"}  on = "absent" }`);
+  await run("--namespace", "staging", "job", "run", "copy.flow");
+  await page.reload();
+  await Promise.all([page.waitForEvent("load"), page.getByLabel("Namespace").selectOption("staging")]);
+  await open("Projects");
+  await shows("copy( Unplaceable)?", "web .* copy_web.* 0");
+});

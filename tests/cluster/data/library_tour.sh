@@ -6,6 +6,8 @@ CLUSTERD=$1 CLUSTERCTL=$2 tour=$3
 
 start_node
 same "all of it over the socket" "$("$tour" "$data/clusterd.sock" "$here/flows/tour.flow")" "all is as it should be"
+same "and again in a namespace" "$(CLUSTERD_NAMESPACE=staging "$tour" "$data/clusterd.sock" "$here/flows/tour.flow" 2>&1)" "all is as it should be"
+has "which has its own definitions" "$(ctl process list)" "staging~"
 stop_node
 rm -r "$data"
 start_node

@@ -45,6 +45,12 @@ same "and a target for each node" "$(awk '{ print $4 }' <<<"$services" | sort | 
 same "a target resolves" "$(records a 7f000047.addr.clusterd)" 127.0.0.71
 same "an IPv6 target resolves" "$(records a 00000000000000000000000000000001.addr.clusterd AAAA)" ::1
 
+job_file copy "job my_web { type = service ports = [\"http\"] on = \"named=yes\" $task }"
+copy=$(of a --namespace my-team job run "$work/jobs/copy.flow" | awk '{ print $1 }')
+until_true "a namespace has its own records" resolves 127.0.0.1 b my-web.my-team.service.clusterd
+has "also for a port" "$(records b _http._tcp.my_web.my-team.service.clusterd SRV)" " localhost."
+same "and default keeps its own" "$(records b my_web.default.service.clusterd)" "$all"
+
 until_true "an unhealthy task runs" running_are a "$sick" 1
 for question in sick.service.clusterd "_http._tcp.sick.service.clusterd SRV" "my_web.service.clusterd TXT" \
 	"7f000047.addr.clusterd AAAA" service.clusterd _tcp.my_web.service.clusterd clusterd; do
@@ -84,7 +90,7 @@ same "without a server, an unknown name fails" "$(outcome b other.service.cluste
 same "and a known one gets its last answer" "$(records b my_web.service.clusterd)" "$all"
 kill -CONT "${pid_of[a]}"
 
-for job in "$web" "$sick" "$many"; do of a job stop "$job" >/dev/null; done
+for job in "$web" "$copy" "$sick" "$many"; do of a job stop "$job" >/dev/null; done
 until_true "a stopped job no longer exists" has_outcome "NXDOMAIN 0 1" b my_web.service.clusterd
 said=$("$CLUSTERD" --data-dir "$work/second" --listen 127.0.0.1:0 --dns "$endpoint" 2>&1)
 has "an address in use is reported" "$said" "cannot listen for DNS queries on $endpoint"
