@@ -1,4 +1,4 @@
-/* Who an SQL query is for. All zeros stand for a caller that reads the tables as they are. */
+/* Describes the caller of an SQL query. A zeroed struct stands for a caller that reads the tables unfiltered. */
 #ifndef CLUSTERD_CATALOG_QUERY_VIEWER_H
 #define CLUSTERD_CATALOG_QUERY_VIEWER_H
 

@@ -1,4 +1,4 @@
-/* Who has registered a unit. A node decides from this how far it trusts the unit's commands; see
+/* The role that has registered a unit. A node decides from it how far it trusts the unit's commands; see
  * executor/calls/isolation_policy.h. The numbers are in the log and on the wire. */
 #ifndef CLUSTERD_RECORDS_REGISTRAR_H
 #define CLUSTERD_RECORDS_REGISTRAR_H

@@ -25,7 +25,7 @@ struct isolation_policy {
 	struct isolation_paths read_only;
 	struct isolation_paths writable;
 	struct isolation_paths hidden;
-	size_t unrecorded_hidden; /* Only so many of these apply to work without a recorded registrar. */
+	size_t unrecorded_hidden; /* Work without a recorded registrar has only this many of the paths hidden. */
 	struct images *images;    /* NULL: work with an image is refused */
 	bool image_root;          /* with `strict`, an image may still run as any user */
 	struct isolation_runtime runtime;

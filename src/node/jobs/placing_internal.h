@@ -206,7 +206,7 @@ void updates_wake(struct placing *placing, uint64_t job); /* examines the job in
 /* homes.c */
 scheduler_home_finder homes_find; /* its context is the node */
 const struct node_use *homes_live_node(const struct node *node, const char *name); /* or NULL */
-/* Returns whether the settings allow a task on that node. Of a node that is no member, only the name is known. */
+/* Returns whether the settings allow a task on that node. If the node is not a member, only its name is compared. */
 bool homes_may_use(const struct node *node, const struct job_settings *settings, struct slice name);
 /* Whether the task cannot run, because the node of its volumes is drained, or has been away for `lost_after`. `one` is
  * its allocation, or NULL. */
