@@ -282,7 +282,8 @@ bool namespace_admits(const struct request *request)
 	    (request_person(request) != NULL && !person_request_is_of_pipeline(message)))
 		return true;
 	struct admission admission = {request, request_prefix(request, prefix), message->namespace_name[0] != '\0'};
-	if (!node->agent && request_needs_namespaces(message) &&
+	/* A client waits with STATUS for a new node, which does not have its final version yet. */
+	if (!node->agent && request_needs_namespaces(message) && message->body_case != BODY(STATUS) &&
 	    !request_supported(request, FEATURE_NAMESPACES, "a namespace"))
 		return false;
 	if (is_guarded && namespace_is_personal(admission.prefix)) {

@@ -7,7 +7,7 @@ CLUSTERD=$1 CLUSTERCTL=$2
 # shellcheck source=/dev/null
 . "$(dirname "$0")/../lib/node.sh"
 cd "$work" && chmod 755 . || exit 1
-start_node --http 127.0.0.1:0 --dns 127.0.0.1:0
+CLUSTERD_NAMESPACE=staging start_node --http 127.0.0.1:0 --dns 127.0.0.1:0 # which waits in that namespace
 address=$(head -n 1 "$data/endpoint") url=$(head -n 1 "$data/http-endpoint")
 of() { ctl --namespace "$1" "${@:2}" 2>&1; }
 as() { "$CLUSTERCTL" --address "$address" --token-file "$1.token" --timeout $((60 * slowness))s "${@:2}" 2>&1; }
