@@ -35,6 +35,7 @@ int forecast_open(struct forecast *forecast, struct catalog *scratch, msec now, 
 	settings->value_max = value_max != 0 ? value_max : settings->value_max;
 	settings->each_window = EACH_WINDOW_ALL;
 	settings->reductions_max = REDUCTIONS_MAX;
+	forecast->simulation->machine->is_forecast = true;
 	return 0;
 }
 

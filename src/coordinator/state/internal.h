@@ -85,6 +85,7 @@ struct machine {
 	} personal; /* See jobs/personal_jobs.c. */
 	struct table written_requests; /* the addresses of the definitions that task_request has; see workload.h */
 	bool has_written_loaded;       /* they include those of the jobs that were loaded */
+	bool is_forecast;              /* A dry run has not uploaded its inputs, so no namespace owns them. */
 	struct process_pause *process_pauses;
 	struct process_facts *process_facts;
 	struct session *sessions;

@@ -162,6 +162,16 @@ static bool needs_stored_names(const Clusterd__Wire__Request *message)
 	       message->body_case == BODY(SUBMIT_JOB) || has_part_of_backups(message);
 }
 
+/* Whether a request that is closed to confined tokens would change more than the namespace that its caller has chosen. */
+static bool changes_other_namespaces(const Clusterd__Wire__Request *message, bool is_default)
+{
+	if (message->body_case == BODY(PURGE) || message->body_case == BODY(REVOKE_LINKS))
+		return true;
+	return !is_default && request_type_of(message)->kind == REQUEST_WRITE &&
+	       message->body_case != BODY(CREATE_TOKEN) && message->body_case != BODY(REVOKE_TOKEN) &&
+	       message->body_case != BODY(DELETE_NAMESPACE) && message->body_case != BODY(ACKNOWLEDGE_PROBLEM);
+}
+
 bool namespace_check_request(const struct request *request)
 {
 	const Clusterd__Wire__Request *message = request->message;
@@ -180,6 +190,11 @@ bool namespace_check_request(const struct request *request)
 			request, ERR_UNSUPPORTED,
 			"%s is for the whole cluster; repeat it without a namespace, and write names as NAMESPACE~NAME",
 			closed);
+	else if (closed != NULL && changes_other_namespaces(message, is_default))
+		request_refuse(
+			request, ERR_UNSUPPORTED,
+			"this would change the whole cluster, but a namespace is chosen; repeat it without one, as "
+			"with --namespace ''");
 	else
 		return true;
 	return false;

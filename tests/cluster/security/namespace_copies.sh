@@ -77,10 +77,16 @@ if [ "$(id -u)" = 0 ] && chown nobody project/.clusterd-namespace; then
 fi
 has "a stored name does not get a key of default" "$(ctl workflow start team~Hold --key other 2>&1)" "another namespace"
 has "a bulk action refuses one" "$(ctl workflow cancel --all -p team~Hold --yes 2>&1)" "--namespace team -p Hold"
+for words in "default workflow purge --force" "staging workflow purge --force" "staging link revoke --all" "staging setting set retention 1d"; do
+	# shellcheck disable=SC2086 # a list of words
+	has "the namespace $words is refused" "$(of $words)" "would change the whole cluster"
+done
 has "files are listed only for the cluster" "$(as team file list)" "belong to the whole cluster"
 echo 'process Dry() -> Text { exec = ["echo"]  secrets = {A: "password"}  stdout = text  cache = 1h } workflow Wet() -> Text { Dry() }' >dry.flow
 as staging run dry.flow >/dev/null
 has "a dry run finds the results of its namespace" "$(as staging run dry.flow --dry-run | xargs)" "reuse Dry 1"
+echo 'import File process Sort(f: File) -> File { exec = ["sort", f]  stdout = file  output = "o" } workflow Sorted(f: File) -> File { Sort(f) }' >sort.flow
+has "and needs no upload of its inputs" "$(as staging run sort.flow dry.flow --dry-run && echo passes)" passes
 mkdir app && echo 'import clusterd; w = clusterd.Worker(); w.task(name="One")(lambda: 1); w.run()' >app/w.py
 deploy=(deploy --name app --workflows Mail --token-env TOKEN --env "PYTHONPATH=$here/../../../sdk/python" -- python3 -B w.py)
 has "a deployment creates its app token" "$(cd app && of apps "${deploy[@]}")" "created the token"

@@ -211,7 +211,7 @@ int files_check_inputs(struct machine *machine, const struct instance_step *step
 {
 	char whole[NAME_PREFIX_SIZE + 1];
 	int code = 0;
-	for (uint32_t i = 0; i < step->call_count && code == 0; i++) {
+	for (uint32_t i = 0; i < step->call_count && code == 0 && !machine->is_forecast; i++) {
 		const struct definition *process = step->calls[i].process;
 		if (step->calls[i].kind != INSTANCE_CALL_PROCESS || process->argument_files.size == 0 ||
 		    name_prefix(process->name).size == 0)
