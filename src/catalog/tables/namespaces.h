@@ -27,6 +27,10 @@
 	  " UNION ALL " ANY_WITH_PREFIX("keys of jobs", "job", "key") " AND NOT " HAS_PREFIX("name") \
 	  " UNION ALL " ANY_WITH_PREFIX("projects", "project", "name") \
 	  " AND NOT EXISTS (" ANY_WITH_PREFIX("", "process", "name") ")" \
+	  " UNION ALL " ANY_WITH_PREFIX("secrets", "secret", "name") \
+	  " UNION ALL " ANY_WITH_PREFIX("volumes", "volume", "job") \
+	  " UNION ALL " ANY_WITH_PREFIX("definitions of a deleted namespace", "process", "name") \
+	  " AND ?1 NOT GLOB '" NAMESPACE_OF_PERSON "*'" \
 	  " LIMIT 1") \
 	X(STATEMENT_NAMESPACE_CONTENT, TEXTS_WITH_PREFIX \
 	  " UNION ALL " ANY_WITH_PREFIX("instances", "pi_instance", "process") \

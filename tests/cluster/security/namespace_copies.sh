@@ -76,6 +76,7 @@ if [ "$(id -u)" = 0 ] && chown nobody project/.clusterd-namespace; then
 		python3 -Bc 'import clusterd; clusterd.Client().sql("SELECT 1")' 2>&1)" "belongs to another user"
 fi
 has "a stored name does not get a key of default" "$(ctl workflow start team~Hold --key other 2>&1)" "another namespace"
+has "nor the reverse" "$(ctl workflow start Hold --key team~other 2>&1)" "another namespace"
 has "a bulk action refuses one" "$(ctl workflow cancel --all -p team~Hold --yes 2>&1)" "--namespace team -p Hold"
 for words in "default workflow purge --force" "staging workflow purge --force" "staging link revoke --all" "staging setting set retention 1d"; do
 	# shellcheck disable=SC2086 # a list of words
@@ -222,6 +223,8 @@ as staging secret delete password >/dev/null
 as staging kv delete setting >/dev/null
 ctl token revoke staging 2>/dev/null
 same "an empty one is deleted" "$(ctl namespace delete staging 2>&1)" ""
+has "its name is not used again" "$(of staging kv put a b)" "definitions of a deleted namespace"
+has "and its workflows do not start" "$(ctl workflow start staging~Hold 2>&1)" "has been deleted"
 same "the rows and tasks of another are unchanged" "$(everything team)" "$before"
 same "and so is its volume" "$(of team exec db -- cat data/rows)" hidden-team
 

@@ -42,7 +42,8 @@ int apply_in_namespace(struct machine *machine, const Log__Entry *command,
 	                 : error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));
 }
 
-/* Definitions and ended jobs stay, as they do everywhere, and are there again if the name is used again. */
+/* Definitions, builds and ended jobs stay, as they do everywhere. A new namespace would take them for its own, so `check`
+ * then refuses the name. */
 int apply_delete_namespace(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
 	struct slice name = to_slice(command->delete_namespace->name);

@@ -326,6 +326,23 @@ void request_unknown(const struct request *request, const char *what, struct sli
 		request_refuse(request, ERR_NOT_FOUND, "there is no %s %.*s", what, SLICE_ARGS(name));
 }
 
+/* A link, or a caller without a namespace, can name a workflow and a key of any namespace. */
+static int check_namespace_of_start(const struct node *node, struct slice workflow, struct slice key, struct error *error)
+{
+	struct slice name = name_namespace(workflow);
+	int exists = name.size != 0 ? catalog_namespace_read(node->catalog, name, NULL) : 1;
+	int fits = exists == 1 && key.size != 0 ? catalog_text_is_in(node->catalog, name_prefix(workflow), key) : exists;
+	if (fits < 0)
+		return error_set(error, fits, "cannot read the catalog: %s", catalog_error(node->catalog));
+	if (exists == 0)
+		return error_set(error, ERR_NOT_FOUND, "the namespace %.*s has been deleted", SLICE_ARGS(name));
+	return fits == 1 ? 0
+	                 : error_set(error, ERR_INVALID,
+	                             "the key would be that of another namespace than %.*s; choose its namespace, and "
+	                             "omit the prefix",
+	                             SLICE_ARGS(workflow));
+}
+
 int accept_start_args(const struct node *node, const struct definition *definition, const char *key, struct slice json,
                       struct buffer *ret_args, struct error *error)
 {
@@ -333,12 +350,8 @@ int accept_start_args(const struct node *node, const struct definition *definiti
 	if (name_short(slice_of(key)).size > KEY_MAX)
 		return error_set(error, ERR_LIMIT, "idempotency key must be at most %d bytes, not %zu", KEY_MAX,
 		                 strlen(key));
-	struct slice prefix = name_prefix(definition->name);
-	if (key[0] != '\0' && prefix.size != 0 && !slice_equal(prefix, name_prefix(slice_of(key))))
-		return error_set(error, ERR_INVALID,
-		                 "the key would be that of another namespace than %.*s; choose its namespace, and omit the "
-		                 "prefix",
-		                 SLICE_ARGS(definition->name));
+	if (check_namespace_of_start(node, definition->name, slice_of(key), error) != 0)
+		return error->code;
 	uint64_t version = machine_version(node->machine);
 	int code = json.size <= limit ? definition_accept_sent_args(version, definition, json, ret_args, error) : 0;
 	size_t size = json.size <= limit ? ret_args->size : json.size; /* defaults are filled in */
