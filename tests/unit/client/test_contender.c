@@ -243,7 +243,8 @@ static void who_only_waits_queues_up_again_when_its_lease_has_ended(void **state
 	(void)state;
 	keeps_the_list = ends_leases = true;
 	contend(100);
-	while (granted < 2 && lost == 0)
+	/* Nobody must wait for its old place. On a busy machine, a lease can also end before it has got one. */
+	while (deleted == 0 && lost == 0)
 		turn();
 	keeps_the_list = ends_leases = false;
 	while (held == 0 && lost == 0) {
@@ -252,7 +253,7 @@ static void who_only_waits_queues_up_again_when_its_lease_has_ended(void **state
 		turn();
 	}
 	assert_int_equal(lost, 0);
-	assert_int_equal(deleted, 1); /* nobody waits for its old place */
+	assert_in_range(deleted, 1, granted - 1);
 }
 
 /* A comparison of the key with the token holds as long as nobody else may, and never when that is not known. */
