@@ -31,7 +31,7 @@ struct delivery {
 	int descriptor;
 	struct buffer bytes;
 	size_t message_size;
-	struct arena arena; /* This holds its copy without the prefix of a namespace. */
+	struct arena arena; /* This holds a copy of the response that omits the namespace's prefix. */
 	STAILQ_ENTRY(delivery) link;
 };
 

@@ -222,7 +222,7 @@ static bool admit_text(const struct admission *admission, enum field_kind kind, 
 	struct slice prefix = name_prefix(text);
 	if (admission->is_filtered ? prefix.size == 0 || admission->prefix.size != 0 : !namespace_is_personal(prefix))
 		return true;
-	/* An agent cannot tell, and serves only tickets of topics. */
+	/* An agent has no catalog in which to look up the prefix. It only gets here for the ticket of a topic. */
 	int is_plain = request->node->agent ? !request_is_confined(request)
 	               : kind == FIELD_NAME ? 0
 	                                    : catalog_text_is_in(request->node->catalog, SLICE(""), text);

@@ -26,7 +26,7 @@ static inline bool request_is_confined(const struct request *request)
 
 /* Whether the caller's lists have the definition or secret with this stored name. */
 bool request_sees_name(const struct request *request, struct slice name);
-/* The same for a key and a caller that has chosen `namespace`. It fails the node if the catalog fails. */
+/* Whether a caller that has chosen `namespace` sees this stored key. An error of the catalog fails the node. */
 bool namespace_sees_text(struct node *node, const char *namespace, struct slice text);
 /* Whether the request needs nodes that know namespaces. A request about personal jobs does not. */
 bool request_needs_namespaces(const Clusterd__Wire__Request *message);

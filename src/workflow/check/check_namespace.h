@@ -5,7 +5,7 @@
 
 #include "workflow/check/check.h"
 
-/* These two are registry_find and registry_nearest for a name without the prefix. The second returns one without it. */
+/* These find a definition, or the most similar name, in the unit's namespace. The names have no prefix. */
 const struct definition *check_registered(const struct checker *checker, struct slice name, uint32_t version);
 struct slice check_nearest(const struct checker *checker, struct slice name);
 /* Adds the prefix to what the unit declares and to what it names. It reports names of other namespaces. */

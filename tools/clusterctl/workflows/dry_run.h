@@ -12,7 +12,7 @@
 struct dry_run {
 	struct context *context;
 	struct catalog *catalog;     /* the scratch one */
-	struct slice prefix, person; /* These are as in struct source_file. The forecast has stored names. */
+	struct slice prefix, person; /* The prefix of the caller's namespace, and its Unix user if it has one. */
 	struct forecast forecast;
 	struct name_map fetched; /* keys */
 	struct name_map earlier; /* for the hash of a call's arguments, a row of DRY_RUN_EARLIER_CALLS */
