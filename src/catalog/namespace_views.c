@@ -64,11 +64,12 @@ void namespace_table_write_condition(const struct namespace_table *table, struct
 
 void namespace_table_write_value(const struct namespace_table *table, const char *column, struct buffer *sql)
 {
-	const char *function = (table->kind & VIEWS_OF_PREFIX) == 0 ? ""
-	                       : lists(table->names, column)        ? "short_name"
-	                       : !lists(table->messages, column)    ? ""
-	                       : strcmp(column, "detail") == 0      ? "short_detail"
-	                                                            : "short_message";
+	const char *function = (table->kind & VIEWS_OF_PREFIX) == 0     ? ""
+	                       : lists(table->names, column)            ? "short_name"
+	                       : !lists(table->messages, column)        ? ""
+	                       : strcmp(column, "detail") == 0          ? "short_detail"
+	                       : lists(" remedy cause reason ", column) ? "short_advice"
+	                                                                : "short_message";
 	buffer_format(sql, "%s(t.\"%s\")", function, column);
 }
 
@@ -162,6 +163,11 @@ static void short_message(sqlite3_context *context, int count, sqlite3_value **v
 	shorten(context, values[count - 1], namespace_omit);
 }
 
+static void short_advice(sqlite3_context *context, int count, sqlite3_value **values)
+{
+	shorten(context, values[count - 1], namespace_shorten_advice);
+}
+
 static void short_detail(sqlite3_context *context, int count, sqlite3_value **values)
 {
 	shorten(context, values[count - 1], write_detail);
@@ -173,11 +179,9 @@ int namespace_functions_add(sqlite3 *database, struct query_viewer *viewer)
 		const char *name;
 		int count;
 		void (*call)(sqlite3_context *context, int count, sqlite3_value **values);
-	} functions[] = {{"calling_prefix", 0, calling_prefix},
-	                 {"calling_confined", 0, calling_confined},
-	                 {"short_name", 1, short_name},
-	                 {"short_message", 1, short_message},
-	                 {"short_detail", 1, short_detail}};
+	} functions[] = {{"calling_prefix", 0, calling_prefix}, {"calling_confined", 0, calling_confined},
+	                 {"short_name", 1, short_name},         {"short_message", 1, short_message},
+	                 {"short_advice", 1, short_advice},     {"short_detail", 1, short_detail}};
 	int code = SQLITE_OK;
 	for (size_t i = 0; i < sizeof functions / sizeof *functions && code == SQLITE_OK; i++)
 		code = sqlite3_create_function(database, functions[i].name, functions[i].count, FUNCTION_FLAGS, viewer,

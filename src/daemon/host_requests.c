@@ -90,7 +90,8 @@ void host_serve_logs(void *context, uint64_t connection, uint32_t stream, const 
 	struct host *host = context;
 	(void)payload;
 	int code = request->body_case == CLUSTERD__WIRE__REQUEST__BODY_READ_USAGE
-	                   ? usage_service_request(host->usage, connection, stream, request->read_usage)
+	                   ? usage_service_request(host->usage, connection, stream, request->read_usage,
+	                                           request->namespace_name)
 	                   : log_service_request(host->logs, connection, stream, request->read_logs);
 	if (code != 0)
 		host_refuse_busy(host, connection, stream);

@@ -105,6 +105,51 @@ struct slice name_without_prefix(struct slice prefix, struct slice text)
 	return (struct slice){text.data + prefix.size, text.size - prefix.size};
 }
 
+#define PROGRAM "clusterctl "
+
+/* Whether the text begins with the program and one of these commands, each of which ends with a comma. */
+static bool begins_command(struct slice text, const char *commands)
+{
+	struct slice words = name_without_prefix(SLICE(PROGRAM), text);
+	for (const char *end; words.size != text.size && (end = strchr(commands, ',')) != NULL; commands = end + 1) {
+		struct slice rest = name_without_prefix((struct slice){commands, (size_t)(end - commands)}, words);
+		if (rest.size != words.size && label_size(rest) == 0)
+			return true;
+	}
+	return false;
+}
+
+/* These commands refuse a namespace, and take the stored names of all. */
+#define WITH_STORED_NAMES "backup,host-path,volume move,file list,workflow purge,link revoke --all,"
+#define WITH_SHORT_NAMES                                                                                          \
+	"allocation,apply,compose,deploy,exec,job,kv,link,logs,problems,process,project,queue,secret,top,volume," \
+	"worker,"                                                                                                 \
+	"workflow,workload,"
+
+void namespace_advise(struct slice name, struct slice text, struct buffer *out)
+{
+	for (const char *at; text.size != 0 && (at = memmem(text.data, text.size, PROGRAM, strlen(PROGRAM))) != NULL;) {
+		buffer_append(out, text.data, (size_t)(at - text.data));
+		text = (struct slice){at, text.size - (size_t)(at - text.data)};
+		buffer_append_string(out, PROGRAM);
+		if (name.size != 0 && begins_command(text, WITH_SHORT_NAMES) &&
+		    !begins_command(text, WITH_STORED_NAMES))
+			buffer_format(out, "--namespace %.*s ", SLICE_ARGS(name));
+		text = name_without_prefix(SLICE(PROGRAM), text);
+	}
+	buffer_append_slice(out, text);
+}
+
+/* A command in a message ends with its line, its sentence or its quotation. */
+static size_t command_size(struct slice text)
+{
+	size_t size = 0;
+	while (size < text.size && strchr("`\"\\\n;", text.data[size]) == NULL &&
+	       !(text.data[size] == '.' && size + 1 < text.size && text.data[size + 1] == ' '))
+		size++;
+	return size;
+}
+
 void namespace_omit(struct slice prefix, struct slice text, struct buffer *out)
 {
 	for (size_t at = 0; at < text.size;) {
@@ -112,12 +157,23 @@ void namespace_omit(struct slice prefix, struct slice text, struct buffer *out)
 		size_t skip = rest.size - name_without_prefix(prefix, rest).size;
 		rest = (struct slice){rest.data + skip, rest.size - skip};
 		/* A backslash takes the next character along, so a word can follow the \n of JSON. */
-		size_t size = rest.size > 1 && rest.data[0] == '\\' ? 2 : label_size(rest);
+		size_t size = begins_command(rest, WITH_STORED_NAMES) ? command_size(rest)
+		              : rest.size > 1 && rest.data[0] == '\\' ? 2
+		                                                      : label_size(rest);
 		if (size < rest.size && (size == 0 || rest.data[size] == '~'))
 			size++;
 		buffer_append(out, rest.data, size);
 		at += skip + size;
 	}
+}
+
+/* Only its own user works in the namespace of a person, with a token that chooses it. */
+void namespace_shorten_advice(struct slice prefix, struct slice text, struct buffer *out)
+{
+	struct buffer plain = BUFFER_EMPTY;
+	namespace_omit(prefix, text, namespace_is_personal(prefix) ? out : &plain);
+	namespace_advise(name_namespace(prefix), buffer_slice(&plain), out);
+	buffer_finish(&plain);
 }
 
 void namespace_key_of_job(const char *directory, struct slice job, struct buffer *out)

@@ -37,8 +37,12 @@ static inline bool names_share_namespace(struct slice one, struct slice other)
 struct slice name_with_prefix(struct arena *arena, struct slice prefix, struct slice name);
 /* Returns `text` itself if it does not begin with the prefix. */
 struct slice name_without_prefix(struct slice prefix, struct slice text);
-/* Appends a message for people, or a document of names, and omits the prefix wherever it begins a word. */
+/* Appends a message for people, or a document of names, and omits the prefix wherever it begins a word. A command
+ * that takes stored names, such as `clusterctl backup restore`, keeps them. */
 void namespace_omit(struct slice prefix, struct slice text, struct buffer *out);
+/* Appends a message that already has short names, and adds `--namespace NAME` to the commands that it recommends. */
+void namespace_advise(struct slice name, struct slice text, struct buffer *out);
+void namespace_shorten_advice(struct slice prefix, struct slice text, struct buffer *out); /* It does both. */
 /* Appends the key that the cluster keeps for a job below `directory`, as in `staging~clusterd/options/web`. */
 void namespace_key_of_job(const char *directory, struct slice job, struct buffer *out);
 

@@ -7,18 +7,18 @@
 /* Replaces a pointer to a message by one to a copy, which may be changed. */
 #define OWN(pointer) ((pointer) = memcpy(arena_alloc(arena, sizeof *(pointer)), (pointer), sizeof *(pointer)))
 
-static struct slice omit(struct arena *arena, struct slice prefix, struct slice text)
+static struct slice omit(struct arena *arena, struct slice prefix, struct slice text, bool has_advice)
 {
 	struct buffer plain = BUFFER_EMPTY;
-	namespace_omit(prefix, text, &plain);
+	(has_advice ? namespace_shorten_advice : namespace_omit)(prefix, text, &plain);
 	struct slice kept = {arena_string(arena, buffer_slice(&plain)), plain.size};
 	buffer_finish(&plain);
 	return kept;
 }
 
-static void shorten_message(struct arena *arena, struct slice prefix, char **text)
+static void shorten_message(struct arena *arena, struct slice prefix, char **text, bool has_advice)
 {
-	*text = (char *)(uintptr_t)omit(arena, prefix, slice_of(*text)).data;
+	*text = (char *)(uintptr_t)omit(arena, prefix, slice_of(*text), has_advice).data;
 }
 
 static void shorten_name(struct slice prefix, char **name)
@@ -43,13 +43,13 @@ const Clusterd__Wire__Response *response_omit_prefix(struct arena *arena, struct
 		return response;
 	Clusterd__Wire__Response *own = memcpy(arena_alloc(arena, sizeof *own), response, sizeof *own);
 	if (own->error != NULL)
-		shorten_message(arena, prefix, &OWN(own->error)->text);
+		shorten_message(arena, prefix, &OWN(own->error)->text, true);
 	if (own->body_case == BODY(TEXT) && own->text->has_names) {
-		*payload = omit(arena, prefix, *payload);
+		*payload = omit(arena, prefix, *payload, false);
 	} else if (own->body_case == BODY(STARTED)) {
-		shorten_message(arena, prefix, &OWN(own->started)->warning);
+		shorten_message(arena, prefix, &OWN(own->started)->warning, true);
 	} else if (own->body_case == BODY(FINISHED)) {
-		shorten_message(arena, prefix, &OWN(own->finished)->error);
+		shorten_message(arena, prefix, &OWN(own->finished)->error, false);
 	} else if (own->body_case == BODY(KEYS)) {
 		shorten_keys(arena, prefix, &OWN(own->keys)->keys, response->keys->n_keys);
 	} else if (own->body_case == BODY(CHANGES)) {

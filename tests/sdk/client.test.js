@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, symlinkSync } from "node:fs";
+import { chownSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -103,6 +103,15 @@ test("a client and its worker keep to their namespace", async (t) => {
   assert.equal(await staging.run("Pay"), "paid in staging");
   await assert.rejects(client.run("Pay"), /Declined/);
   assert.deepEqual(await staging.sql("SELECT process FROM pi_instance"), [{ process: "Pay" }]);
+});
+
+test("the namespace file of another user is refused", { skip: process.getuid() !== 0 }, (t) => {
+  const [before, directory] = [process.cwd(), mkdtempSync(`${node.dataDir}/project`)];
+  t.after(() => process.chdir(before));
+  writeFileSync(`${directory}/.clusterd-namespace`, "staging\n");
+  chownSync(`${directory}/.clusterd-namespace`, 65534, 65534);
+  process.chdir(directory);
+  assert.throws(() => new Client({ dataDir: node.dataDir }), /belongs to another user/);
 });
 
 /** Without a bound, each of these calls takes an hour. */

@@ -59,7 +59,7 @@ static const struct {
 	{"attach", "use \"logs -f JOB\""},
 	{"operator,server,cluster,swarm,agent,agent-info,peers",
          "use \"member list\" or \"status\", or see \"member --help\""},
-	{"config,configmap,configmaps,namespace,namespaces",
+	{"config,configmap,configmaps",
          "use \"context list\" for clusters, \"setting list\" for settings, or \"kv list\" for keys"},
 	{"config use-context,context use,context create", "use \"context set NAME\", or the option --context"},
 	{"var put", "use \"kv put\" or \"secret put\""},
@@ -99,7 +99,8 @@ static const struct {
 } habitual_options[] = {
 	{"--format", "use -o json"},
 	{"--run-id,--reason,--task-queue", "there is nothing like it, so leave it out"},
-	{"--namespace,-namespace,-n,--all-namespaces,-A", "there are no namespaces, so leave it out"},
+	{"-namespace,-n", "use --namespace NAME"},
+	{"--all-namespaces,-A", "a command that chooses no namespace shows all of them"},
 };
 
 /* Verbs with about the same meaning. The first one that the noun has is suggested. */

@@ -424,8 +424,7 @@ static int run_command(const struct command_line *command, struct typed *typed, 
 	}
 	context->arguments = &arguments;
 	int code = arguments_check_text(&arguments, !command->takes_bytes);
-	if (code == EXIT_DONE)
-		code = keep_to_one_namespace(context, &arguments);
+	keep_to_one_namespace(context, &arguments, typed->flags);
 	if (code == EXIT_DONE)
 		code = command->run(context, &arguments);
 	context->arguments = NULL;

@@ -5,6 +5,7 @@
 #include "base/terminal.h"
 #include "base/utf8.h"
 #include "os/file.h"
+#include "records/namespace.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -22,6 +23,7 @@ struct filter {
 
 static struct filter output = {.descriptor = STDOUT_FILENO};
 static struct filter errors = {.descriptor = STDERR_FILENO};
+static struct slice given_namespace;
 
 /* The size of the sequence "ESC [ digits ; digits m" that `text` starts with. 0: there is none; SIZE_MAX: it is incomplete. */
 static size_t colour_size(struct slice text)
@@ -62,7 +64,10 @@ static ssize_t write_filtered(void *context, const char *bytes, size_t size)
 {
 	struct filter *filter = context;
 	struct buffer shown = BUFFER_EMPTY;
-	buffer_append(&filter->pending, bytes, size);
+	if (given_namespace.size != 0 && filter == &errors)
+		namespace_advise(given_namespace, (struct slice){bytes, size}, &filter->pending);
+	else
+		buffer_append(&filter->pending, bytes, size);
 	struct slice text = buffer_slice(&filter->pending);
 	while (text.size > 0) {
 		size_t kept = kept_size(filter, text);
@@ -103,6 +108,11 @@ void safe_streams_begin_report(void)
 {
 	if (!output.installed)
 		replace(&stdout, &output, _IOFBF);
+}
+
+void safe_streams_set_namespace(const char *name)
+{
+	given_namespace = slice_of(name);
 }
 
 bool safe_streams_payload(const void *bytes, size_t size)

@@ -10,6 +10,8 @@
 void safe_streams_install(void);
 /* What follows on stdout is a report for people, so it is filtered in a pipe or file too. */
 void safe_streams_begin_report(void);
+/* Commands that messages on stderr recommend get this `--namespace` from now on. The name must outlive the streams. */
+void safe_streams_set_namespace(const char *name);
 /* Writes a value or a task's output to stdout. Its colours and carriage returns pass. Returns whether it was written. */
 bool safe_streams_payload(const void *bytes, size_t size);
 /* Writes an escape sequence of clusterctl's own to stderr. */

@@ -3,6 +3,7 @@
 
 #include "base/json_reader.h"
 #include "base/memory.h"
+#include "records/namespace.h"
 
 #include <stdlib.h>
 
@@ -89,7 +90,7 @@ void usage_report_write(const struct usage_report *report, const struct usage_se
 	json_end_object(&json);
 	json = (struct json_writer){.out = out};
 	json_begin_object(&json, NULL);
-	usage_report_merge(&(struct slice){all.data, all.size}, 1, &json); /* which limits the rows */
+	usage_report_merge(&(struct slice){all.data, all.size}, 1, "", &json); /* which limits the rows */
 	json_end_object(&json);
 	buffer_finish(&all);
 }
@@ -107,8 +108,19 @@ static int compare_rows(const void *left, const void *right)
 	                              : slice_compare(a->json, b->json);
 }
 
-/* Returns the number of rows that it has left out. */
-static size_t merge_rows(const struct slice *parts, size_t part_count, bool jobs, struct json_writer *json)
+static bool is_in_namespace(struct slice row, const char *namespace)
+{
+	struct buffer name = BUFFER_EMPTY;
+	char prefix[NAME_PREFIX_SIZE];
+	bool is_in = namespace[0] == '\0' || slice_equal(name_prefix(slice_of(json_text(json_get(row, "job"), &name))),
+	                                                 namespace_prefix(namespace, prefix));
+	buffer_finish(&name);
+	return is_in;
+}
+
+/* Returns the number of rows that it has left out for their number. */
+static size_t merge_rows(const struct slice *parts, size_t part_count, bool jobs, const char *namespace,
+                         struct json_writer *json)
 {
 	const char *key = jobs ? "jobs" : "nodes";
 	struct row *rows = NULL;
@@ -116,6 +128,8 @@ static size_t merge_rows(const struct slice *parts, size_t part_count, bool jobs
 	size_t capacity = 0;
 	for (size_t i = 0; i < part_count; i++) {
 		JSON_EACH (row, json_get(parts[i], key)) {
+			if (!is_in_namespace(row, namespace))
+				continue;
 			mem_grow(rows, capacity, count + 1);
 			rows[count++] = (struct row){jobs ? json_get_number(row, "memory") : 0, row};
 		}
@@ -124,17 +138,21 @@ static size_t merge_rows(const struct slice *parts, size_t part_count, bool jobs
 		qsort(rows, count, sizeof *rows, compare_rows);
 	size_t kept = jobs && count > USAGE_JOBS_MAX ? USAGE_JOBS_MAX : count;
 	json_begin_array(json, key);
-	for (size_t i = 0; i < kept; i++)
-		json_write_raw(json, NULL, rows[i].json);
+	for (size_t i = 0; i < kept; i++) {
+		struct buffer row = BUFFER_EMPTY;
+		namespace_omit(namespace_prefix(namespace, (char[NAME_PREFIX_SIZE]){0}), rows[i].json, &row);
+		json_write_raw(json, NULL, buffer_slice(&row));
+		buffer_finish(&row);
+	}
 	json_end_array(json);
 	mem_free(rows);
 	return count - kept;
 }
 
-void usage_report_merge(const struct slice *parts, size_t count, struct json_writer *json)
+void usage_report_merge(const struct slice *parts, size_t count, const char *namespace, struct json_writer *json)
 {
-	merge_rows(parts, count, false, json);
-	uint64_t omitted = merge_rows(parts, count, true, json);
+	merge_rows(parts, count, false, "", json);
+	uint64_t omitted = merge_rows(parts, count, true, namespace, json);
 	for (size_t i = 0; i < count; i++)
 		omitted += (uint64_t)json_get_number(parts[i], "omitted");
 	json_write_uint(json, "omitted", omitted);

@@ -17,7 +17,8 @@ struct usage_report {
 
 /* Appends a node's part, an object. */
 void usage_report_write(const struct usage_report *report, const struct usage_series *table, struct buffer *out);
-/* Writes the members "nodes", by name, "jobs", by descending memory, and "omitted". A part may be empty. */
-void usage_report_merge(const struct slice *parts, size_t count, struct json_writer *json);
+/* Writes the members "nodes", by name, "jobs", by descending memory, and "omitted". A part may be empty. Only
+ * the jobs of the namespace are listed, or all if it is empty. */
+void usage_report_merge(const struct slice *parts, size_t count, const char *namespace, struct json_writer *json);
 
 #endif

@@ -290,6 +290,7 @@ static int read_locally(struct usage_service *service, uint64_t connection, uint
 struct collection {
 	struct gathering gathering;
 	Clusterd__Wire__ReadUsage request;
+	const char *namespace;
 };
 
 static void prepare_request(struct gathering *gathering, uint64_t node, Clusterd__Wire__Request *request)
@@ -302,11 +303,11 @@ static void prepare_request(struct gathering *gathering, uint64_t node, Clusterd
 
 static void write_parts(struct gathering *gathering, struct json_writer *json)
 {
-	usage_report_merge(gathering->parts, gathering->node_count, json);
+	usage_report_merge(gathering->parts, gathering->node_count, ((struct collection *)gathering)->namespace, json);
 }
 
 int usage_service_request(struct usage_service *service, uint64_t connection, uint32_t stream,
-                          const Clusterd__Wire__ReadUsage *request)
+                          const Clusterd__Wire__ReadUsage *request, const char *namespace)
 {
 	static const struct gather_handler handler = {.prepare = prepare_request, .write = write_parts};
 	if (request->span_ms > USAGE_SPAN_MAX_MS || request->until_ms > (request->span_ms > 0 ? INT64_MAX / 2 : 0)) {
@@ -321,6 +322,7 @@ int usage_service_request(struct usage_service *service, uint64_t connection, ui
 	if (collection == NULL)
 		return ERR_BUSY;
 	clusterd__wire__read_usage__init(&collection->request);
+	collection->namespace = arena_string(&collection->gathering.arena, slice_of(namespace));
 	collection->request.local = true;
 	collection->request.span_ms = request->span_ms;
 	collection->request.until_ms = request->until_ms;

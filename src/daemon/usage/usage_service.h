@@ -15,7 +15,7 @@ int usage_service_create(struct loop *loop, const struct config *config, const s
 void usage_service_destroy(struct usage_service *service); /* NULL is fine */
 /* ERR_BUSY: too many requests are in progress, and this one is not answered. */
 int usage_service_request(struct usage_service *service, uint64_t connection, uint32_t stream,
-                          const Clusterd__Wire__ReadUsage *request);
+                          const Clusterd__Wire__ReadUsage *request, const char *namespace);
 /* Records a kill for memory, once for each task. `service` may be NULL. */
 void usage_service_note(struct usage_service *service, const Clusterd__Wire__TaskReport *report);
 /* Always holds this node's part of a response with the last sample; empty before the first. */

@@ -66,6 +66,7 @@ for name in default staging team; do
 done
 has "a caller without a namespace sees stored names" "$(ctl job list)" "staging~db"
 same "the namespaces are listed" "$(ctl namespace list | tail -n +2 | cut -d ' ' -f 1 | xargs)" "default staging team"
+has "the catalog lists short names" "$(of team catalog list job -o jsonl)" '"name":"db"'
 mkdir -p project/deep && echo team >project/.clusterd-namespace
 same "a file chooses one" "$(cd project/deep && ctl kv get setting)" hidden-team
 same "the variable comes first" "$(cd project && CLUSTERD_NAMESPACE=staging ctl kv get setting)" hidden-staging
@@ -77,7 +78,20 @@ if [ "$(id -u)" = 0 ] && chown nobody project/.clusterd-namespace; then
 fi
 has "a stored name does not get a key of default" "$(ctl workflow start team~Hold --key other 2>&1)" "another namespace"
 has "nor the reverse" "$(ctl workflow start Hold --key team~other 2>&1)" "another namespace"
-has "a bulk action refuses one" "$(ctl workflow cancel --all -p team~Hold --yes 2>&1)" "--namespace team -p Hold"
+extra=$(of apps kv put a b >/dev/null && of apps process register <(grep '^workflow Hold' shop.flow) >/dev/null && of apps workflow start Hold)
+ctl workflow cancel --all -p apps~Hold --yes >/dev/null 2>&1
+until_true "a bulk action follows one" is apps "SELECT state FROM pi_instance WHERE id = $extra" cancelled
+is default "SELECT state FROM pi_instance WHERE key = 'held'" running || fail "and it also cancels that of default"
+echo 'job lacks { secrets = {A: "absent"}  exec = ["true"] } workflow Bad() -> Text { fail("no") }' >lacks.flow
+of apps job run lacks.flow >/dev/null
+advises() { of apps job status lacks | grep -q "clusterctl --namespace apps secret put absent"; }
+until_true "a recommended command has the namespace" advises
+has "also one of clusterctl itself" "$(of apps workload nothing)" "clusterctl --namespace apps workload"
+of apps job stop lacks >/dev/null
+of apps workflow start Bad >/dev/null
+remedies() { of apps problems | grep -q "clusterctl --namespace apps workflow"; }
+until_true "and so has the remedy of a problem" remedies
+same "which is not another namespace's" "$(of team problems | grep -c Bad)" 0
 for words in "default workflow purge --force" "staging workflow purge --force" "staging link revoke --all" "staging setting set retention 1d"; do
 	# shellcheck disable=SC2086 # a list of words
 	has "the namespace $words is refused" "$(of $words)" "would change the whole cluster"
@@ -107,6 +121,9 @@ route() { echo "job site { type = service  ports = [\"http\"]  exec = [\"sleep\"
 	route = {port: \"http\", host: \"$2\"} }" >site.flow && of "$1" job run site.flow; }
 route team '*.example.com' >/dev/null
 has "hosts are global" "$(route staging shop.example.com)" "overlaps a route of another namespace"
+
+tops() { [ "$(of staging top -o json | grep -o '"job": *"[^"]*"' | sort | xargs)" = "job: db job: web" ]; }
+until_true "top shows only the jobs of the namespace" tops
 
 everything() { for table in process pi_instance job allocation kv secret project_service; do of "$1" sql "SELECT * FROM $table"; done; }
 until_true "the site runs" is team "SELECT count(*) FROM allocation WHERE state = 'running'" 3

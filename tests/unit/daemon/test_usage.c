@@ -209,7 +209,8 @@ static void merging_keeps_the_largest_jobs_and_counts_the_others(void **state)
 		usage_report_write(&(struct usage_report){.node = node == 0 ? "b" : "a"}, world->table, &parts[node]);
 	}
 	json_begin_object(&json, NULL);
-	usage_report_merge((struct slice[]){buffer_slice(&parts[0]), SLICE("{}"), buffer_slice(&parts[1])}, 3, &json);
+	usage_report_merge((struct slice[]){buffer_slice(&parts[0]), SLICE("{}"), buffer_slice(&parts[1])}, 3, "",
+	                   &json);
 	json_end_object(&json);
 	struct slice merged = buffer_slice(&world->text);
 	long long memory = 2 * (USAGE_JOBS_MAX + 5);

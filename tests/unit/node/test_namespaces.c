@@ -31,6 +31,27 @@ static void messages_lose_only_whole_prefixes(void **state)
 	buffer_finish(&text);
 }
 
+static void a_recommended_command_reaches_the_namespace(void **state)
+{
+	(void)state;
+	struct buffer text = BUFFER_EMPTY, again = BUFFER_EMPTY;
+	namespace_shorten_advice(
+		SLICE("a~"),
+		SLICE("`clusterctl secret put a~x`, `clusterctl volume move a~db`, clusterctl jobs of a~y. Run: "
+	              "clusterctl backup restore a~db/data. Then a~db starts: clusterctl problems"),
+		&text);
+	assert_string_equal(
+		buffer_string(&text),
+		"`clusterctl --namespace a secret put x`, `clusterctl volume move a~db`, clusterctl jobs of y. Run: "
+		"clusterctl backup restore a~db/data. Then db starts: clusterctl --namespace a problems");
+	buffer_append_string(&text, " clusterctl logs db");
+	namespace_advise(SLICE("a"), buffer_slice(&text), &again);
+	assert_string_equal(strstr(buffer_string(&again), "starts"),
+	                    "starts: clusterctl --namespace a problems clusterctl --namespace a logs db");
+	buffer_finish(&text);
+	buffer_finish(&again);
+}
+
 static void every_user_has_a_namespace_of_its_own(void **state)
 {
 	(void)state;
@@ -148,6 +169,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_prefix_is_a_label_and_a_tilde),
 		cmocka_unit_test(messages_lose_only_whole_prefixes),
+		cmocka_unit_test(a_recommended_command_reaches_the_namespace),
 		cmocka_unit_test(every_user_has_a_namespace_of_its_own),
 		cmocka_unit_test(a_pattern_matches_within_its_namespace),
 		cmocka_unit_test(every_name_and_id_of_an_open_request_is_known),

@@ -2,6 +2,7 @@
 #include "namespaces.h"
 
 #include "ask.h"
+#include "safe_streams.h"
 
 #include "client/namespace_choice.h"
 #include "queries/cluster.h"
@@ -56,12 +57,14 @@ int choose_namespace(struct context *context, const struct command_line *command
 		return FAIL_WITH(EXIT_USAGE, "%s", context->error.text);
 	if (name[0] != '\0' || given != NULL)
 		context->namespace = arena_string(&context->arena, slice_of(name));
-	if (given != NULL) /* The programs that it starts, such as the worker of `dev`, use the same one. */
-		setenv(NAMESPACE_VARIABLE, given, 1);
+	if (given != NULL) {
+		setenv(NAMESPACE_VARIABLE, given, 1); /* for the programs that it starts, such as the worker of `dev` */
+		safe_streams_set_namespace(given);
+	}
 	return EXIT_DONE;
 }
 
-int keep_to_one_namespace(struct context *context, const struct arguments *arguments)
+void keep_to_one_namespace(struct context *context, const struct arguments *arguments, const char **flags)
 {
 	const char *words = arguments->command->words;
 	bool is_workflow_action = strncmp(words, "workflow ", strlen("workflow ")) == 0 &&
@@ -73,16 +76,15 @@ int keep_to_one_namespace(struct context *context, const struct arguments *argum
 		changes_many |= strcmp(flag, "--prefix") == 0 && strcmp(words, "kv delete") == 0;
 	}
 	if (!changes_many || (context->namespace != NULL && context->namespace[0] != '\0'))
-		return EXIT_DONE;
+		return;
 	context->namespace = NAMESPACE_OWN;
 	for (int i = 0; i < arguments->given_count; i++) {
-		const char *value = arguments->given[i].value;
-		if (strcmp(arguments->given[i].flag->name, "--process") == 0 && name_prefix(slice_of(value)).size != 0)
-			return FAIL_WITH(EXIT_USAGE, "--all acts on one namespace; use `--namespace %.*s -p %.*s`",
-			                 SLICE_ARGS(name_namespace(slice_of(value))),
-			                 SLICE_ARGS(name_short(slice_of(value))));
+		struct slice value = slice_of(arguments->given[i].value);
+		if (strcmp(arguments->given[i].flag->name, "--process") != 0 || name_prefix(value).size == 0)
+			continue;
+		context->namespace = arena_string(&context->arena, name_namespace(value));
+		flags[flag_index(arguments->command->flags, "--process")] = name_short(value).data;
 	}
-	return EXIT_DONE;
 }
 
 int run_namespace_list(struct context *context, const struct arguments *arguments)

@@ -151,9 +151,11 @@ int print_schedule(struct context *context, const struct job_ref *job)
 {
 	const char *parameters[] = {job->text};
 	struct slice row;
+	bool has_namespace = context->namespace != NULL && context->namespace[0] != '\0';
 	int code = ask_row(context, SQL(SCHEDULE_BACKLOG, job->text), &row);
 	if (cell_number(row, 0) != 0)
-		printf("\nThe schedule is paused. Continue with `clusterctl job resume %s`.\n", job->text);
+		printf("\nThe schedule is paused. Continue with `clusterctl job resume %s%s%s`.\n", job->text,
+		       has_namespace ? " --namespace " : "", has_namespace ? context->namespace : "");
 	if (cell_number(row, 1) != 0)
 		printf("\nScheduled times waiting for their run: %lld\n", cell_number(row, 1));
 	return row.size != 0 ? print_part(context, "Newest skipped times", SKIPPED_TIMES " LIMIT 12", parameters)

@@ -57,11 +57,12 @@ static bool show_row(struct node *node, const char *namespace, struct arena *are
 	struct slice key, value;
 	json_begin_object(&out, NULL);
 	for (json_iterate(&members, json); json_next(&members, &key, &value);) {
+		struct buffer shown = BUFFER_EMPTY;
+		bool has_name = slice_is(key, "name") || slice_is(key, "key") || slice_is(key, "error");
+		namespace_omit(has_name ? prefix : SLICE(""), value, &shown);
 		json_write_key(&out, key);
-		json_write_raw(&out, NULL, SLICE(""));
-		namespace_omit(slice_is(key, "name") || slice_is(key, "key") || slice_is(key, "error") ? prefix
-		                                                                                       : SLICE(""),
-		               value, &text);
+		json_write_raw(&out, NULL, buffer_slice(&shown));
+		buffer_finish(&shown);
 	}
 	json_end_object(&out);
 	*row = keep_bytes(arena, buffer_slice(&text));

@@ -284,8 +284,11 @@ void request_explain_job(const struct request *request)
 		person_explain_job(request, request->message->explain_job->job);
 		return;
 	}
+	struct buffer advised = BUFFER_EMPTY;
 	plan_explain(request->node, request->message->explain_job->job, &text);
-	respond_names(request, buffer_slice(&text));
+	namespace_advise(slice_of(request->message->namespace_name), buffer_slice(&text), &advised);
+	respond_names(request, buffer_slice(&advised));
+	buffer_finish(&advised);
 	buffer_finish(&text);
 }
 
