@@ -105,13 +105,13 @@ test("a client and its worker keep to their namespace", async (t) => {
   assert.deepEqual(await staging.sql("SELECT process FROM pi_instance"), [{ process: "Pay" }]);
 });
 
-test("the namespace file of another user is refused", { skip: process.getuid() !== 0 }, (t) => {
+test("the namespace file of another user is refused", { skip: process.getuid() !== 0 }, async (t) => {
   const [before, directory] = [process.cwd(), mkdtempSync(`${node.dataDir}/project`)];
   t.after(() => process.chdir(before));
   writeFileSync(`${directory}/.clusterd-namespace`, "staging\n");
   chownSync(`${directory}/.clusterd-namespace`, 65534, 65534);
   process.chdir(directory);
-  assert.throws(() => new Client({ dataDir: node.dataDir }), /belongs to another user/);
+  await assert.rejects(new Client({ dataDir: node.dataDir }).sql("SELECT 1"), /belongs to another user/);
 });
 
 /** Without a bound, each of these calls takes an hour. */

@@ -122,8 +122,9 @@ route() { echo "job site { type = service  ports = [\"http\"]  exec = [\"sleep\"
 route team '*.example.com' >/dev/null
 has "hosts are global" "$(route staging shop.example.com)" "overlaps a route of another namespace"
 
-tops() { [ "$(of staging top -o json | grep -o '"job": *"[^"]*"' | sort | xargs)" = "job: db job: web" ]; }
-until_true "top shows only the jobs of the namespace" tops
+samples() { ctl top | grep -q '^team~db '; }
+until_true "top shows stored names without a namespace" samples
+same "and in one, only its own jobs" "$(of staging top | grep -E '^(db|[a-z]+~[a-z]+) ' | cut -d ' ' -f 1)" db
 
 everything() { for table in process pi_instance job allocation kv secret project_service; do of "$1" sql "SELECT * FROM $table"; done; }
 until_true "the site runs" is team "SELECT count(*) FROM allocation WHERE state = 'running'" 3
