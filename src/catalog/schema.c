@@ -536,10 +536,11 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	"  process TEXT PRIMARY KEY, instance INTEGER NOT NULL, time_ms INTEGER NOT NULL"
 	") STRICT, WITHOUT ROWID;"
 	"DROP VIEW workload;"
-	WORKLOAD_VIEW("coalesce((SELECT nullif(ready_ms, 0) FROM call_entry"
-	              " WHERE instance = c.instance AND ref = c.ref), c.called_ms)"),
+	WORKLOAD_VIEW(CALL_READY_MS),
 
 	/* 13. The same holds for version 12. */
+	"DROP VIEW workload; DROP VIEW node_room;" /* They now find the row of a job in task_request. */
+	NODE_ROOM_VIEW WORKLOAD_VIEW(CALL_READY_MS)
 	SCHEMA_13_PROGRAMS
 	SCHEMA_13_NAMESPACES
 	SCHEMA_13_HOST_PATHS

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "coordinator/state/instances/call_limits.h"
 #include "coordinator/state/jobs/jobs.h"
+#include "workflow/steps/demand.h"
 
 #include <stdio.h>
 
@@ -28,11 +29,19 @@ static bool event_before(const void *left_item, const void *right_item)
 	return left->time != right->time ? left->time < right->time : left->number < right->number;
 }
 
+static msec timeout_of(const struct call *call)
+{
+	struct step_demand demand = {.timeout = call->process != NULL ? call->process->settings.timeout : 0};
+	if (call->process != NULL && call->process->settings.timeout_expression != NULL)
+		step_demand_of(call->process, text_slice(call->args), attempt_number(call->attempt), &demand, NULL);
+	return demand.timeout;
+}
+
 static void schedule(struct simulation *simulation, const struct call *call)
 {
 	struct behavior *behavior = simulation_behavior(simulation, call->name);
 	msec duration = behavior != NULL ? behavior->duration : 0;
-	msec timeout = call->process != NULL ? call->process->settings.timeout : 0;
+	msec timeout = timeout_of(call);
 	bool fails = behavior != NULL && behavior->failures_left > 0;
 	if (fails && behavior->failures_left != SIMULATION_ALWAYS)
 		behavior->failures_left--;
@@ -182,7 +191,7 @@ static int deliver(struct simulation *simulation, const struct event *event)
 	if (event->timed_out) {
 		char message[80];
 		snprintf(message, sizeof message, "it did not finish within its timeout of %lld ms",
-		         (long long)call->process->settings.timeout);
+		         (long long)timeout_of(call));
 		return fail_attempt(simulation, event->call, CAUSE_TIMEOUT, message);
 	}
 	if (event->fails)

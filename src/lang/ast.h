@@ -50,6 +50,7 @@ struct syntax_value {
 	struct span span;
 	struct slice text; /* as it stands in the source */
 	bool optional;     /* a question mark follows it; only for a type in `parameters` */
+	bool is_size;      /* This NUMBER has a unit, as 2G does, so its text is not JSON. */
 	union {
 		int64_t duration_ms; /* 0 … DURATION_MAX_MS */
 		struct syntax_expr *expr;

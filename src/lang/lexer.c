@@ -206,6 +206,25 @@ static struct token read_string(struct lexer *lexer)
 	return token_make(lexer, TOKEN_STRING, (uint32_t)text.size);
 }
 
+/* Of more than three quotes in a row, the last three close the text. */
+static struct token read_lines(struct lexer *lexer)
+{
+	struct token token = token_make(lexer, TOKEN_LINES, 3);
+	uint32_t character;
+	while (lexer->at < lexer->end && (!rest_begins(lexer, "\"\"\"") || byte_at(lexer, 3) == '"')) {
+		if (!skip_garbage(lexer))
+			lexer->at += (uint32_t)utf8_decode(rest(lexer), &character);
+	}
+	if (lexer->at == lexer->end) {
+		report(lexer, token.offset, 3, "end them with \"\"\"", "these lines are not closed");
+		token.kind = TOKEN_BAD;
+	} else {
+		lexer->at += 3;
+	}
+	token.size = lexer->at - token.offset;
+	return token;
+}
+
 static size_t hole_size(struct slice text, unsigned depth);
 
 /* The size of the string that `text` starts with, from quote to quote; 0 if it is not closed on its line. */
@@ -460,7 +479,7 @@ static struct token read_token(struct lexer *lexer)
 	char byte = byte_at(lexer, 0);
 	char next = byte_at(lexer, 1);
 	if (byte == '"')
-		return read_string(lexer);
+		return lexer->after_equal && rest_begins(lexer, "\"\"\"") ? read_lines(lexer) : read_string(lexer);
 	if (byte == 'f' && next == '"' && !lexer->basic)
 		return read_format(lexer);
 	if (byte == '\'' || byte == '`')
@@ -485,6 +504,7 @@ struct token lexer_next(struct lexer *lexer)
 	token.faulty = lexer->diagnostics != NULL && lexer->diagnostics->error_count != errors;
 	lexer->after_operand = lexer->after_dot || ends_operand(token.kind);
 	lexer->after_dot = token.kind == TOKEN_DOT;
+	lexer->after_equal = token.kind == TOKEN_EQUAL;
 	return token;
 }
 
@@ -501,6 +521,7 @@ const char *token_describe(const struct source *source, struct token token, char
 		snprintf(description, TOKEN_DESCRIPTION_SIZE, "the end of the file");
 		break;
 	case TOKEN_STRING:
+	case TOKEN_LINES:
 	case TOKEN_FORMAT:
 		snprintf(description, TOKEN_DESCRIPTION_SIZE, "a string");
 		break;

@@ -12,6 +12,7 @@ enum token_kind {
 	TOKEN_LOWER,
 	TOKEN_STRING,
 	TOKEN_SIZE, /* 256M: only as the value of a setting */
+	TOKEN_LINES, /* Lines between """ are only the value of `script` or `prepare`. */
 	TOKEN_NUMBER,
 	TOKEN_DURATION,
 	TOKEN_FORMAT, /* f"…", with all its holes */
@@ -86,6 +87,7 @@ struct lexer {
 	bool basic;         /* the grammar without expressions: f"…" is a name and a string, and x -1 a name and a number */
 	bool after_operand; /* the last token can end an operand, so a minus sign after it subtracts */
 	bool after_dot;
+	bool after_equal;
 };
 
 /* Reads a part of a source; the text up to `end` is at most SYNTAX_SOURCE_SIZE_MAX. */

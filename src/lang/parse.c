@@ -90,6 +90,8 @@ static const char *hint_for(const struct parser *p)
 		return "else belongs to an if or a try: if … { … } else { … }, try … else failure -> …";
 	case TOKEN_SIZE:
 		return "a size with a unit is only valid as a setting; elsewhere, write it in quotes";
+	case TOKEN_LINES:
+		return "only `script` and `prepare` take lines between \"\"\"";
 	case TOKEN_UNDO:
 		return "undo must follow a binding: room = Book(o) undo Cancel(room)";
 	default:

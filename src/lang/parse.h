@@ -28,6 +28,7 @@ struct parser {
 	bool hopeless;       /* too deep: nothing more is reported of it */
 	bool basic;          /* the grammar without expressions, see parser_parse */
 	bool plain_words;    /* the grammar in which do, finally, now and number are always names */
+	bool has_sizes;      /* In the expression of a resource, 2G is a number. */
 	struct buffer scratch; /* a stack of siblings of unknown number */
 	struct buffer *inputs; /* of struct syntax_input; NULL outside a template */
 };

@@ -2,6 +2,7 @@
 #include "lang/parse.h"
 
 #include "base/json.h"
+#include "base/line_ends.h"
 #include "lang/literal.h"
 #include "lang/parser.h"
 
@@ -25,7 +26,10 @@ struct syntax_value *parse_literal(struct parser *p)
 	case TOKEN_STRING:
 		kind = SYNTAX_VALUE_STRING;
 		break;
+	case TOKEN_SIZE:
 	case TOKEN_NUMBER:
+		if (parse_kind(p, 0) == TOKEN_SIZE && !p->has_sizes)
+			return NULL;
 		kind = SYNTAX_VALUE_NUMBER;
 		break;
 	case TOKEN_DURATION:
@@ -45,6 +49,7 @@ struct syntax_value *parse_literal(struct parser *p)
 	}
 	p->at++;
 	struct syntax_value *value = value_make(p, kind, p->at - 1);
+	value->is_size = p->tokens[p->at - 1].kind == TOKEN_SIZE;
 	if (kind == SYNTAX_VALUE_DURATION && parser_duration(value->text, &value->duration_ms) != 0)
 		p->failed = true; /* the lexer has reported it */
 	if (kind == SYNTAX_VALUE_DURATION && !duration_is_simple(value->text))
@@ -212,13 +217,81 @@ static bool starts_setting(const struct parser *p, uint32_t index)
 	return index + 1 < p->end && token_is_key(p->tokens[index].kind) && p->tokens[index + 1].kind == TOKEN_EQUAL;
 }
 
+static size_t indentation(struct slice line)
+{
+	size_t size = 0;
+	while (size < line.size && (line.data[size] == ' ' || line.data[size] == '\t'))
+		size++;
+	return size;
+}
+
+/* The lines lose the indentation that they share, so that a here-document can end. Blank lines at the start are left
+ * out, and each line ends with LF. */
+static struct syntax_value *parse_lines(struct parser *p)
+{
+	p->at++;
+	struct syntax_value *value = value_make(p, SYNTAX_VALUE_STRING, p->at - 1);
+	const struct slice inner = {value->text.data + 3, value->text.size - 6};
+	struct buffer text = BUFFER_EMPTY, quoted = BUFFER_EMPTY;
+	size_t shared = SIZE_MAX;
+	for (struct slice rest = inner; rest.size > 0;) {
+		struct slice line = line_take(&rest);
+		if (indentation(line) < line.size && indentation(line) < shared)
+			shared = indentation(line);
+	}
+	for (struct slice rest = inner; rest.size > 0;) {
+		struct slice line = line_take(&rest);
+		size_t skipped = shared < line.size ? shared : line.size;
+		if (indentation(line) < line.size || (text.size != 0 && rest.size != 0))
+			buffer_format(&text, "%.*s\n", (int)(line.size - skipped), line.data + skipped);
+	}
+	json_quote(&quoted, buffer_slice(&text));
+	value->text = slice_of(arena_string(p->arena, buffer_slice(&quoted)));
+	buffer_finish(&text);
+	buffer_finish(&quoted);
+	return value;
+}
+
+/* A name or a literal that stands alone is a plain value, as it is for other settings. */
+static bool starts_amount(const struct parser *p)
+{
+	enum token_kind first = parse_kind(p, 0), next = parse_kind(p, 1);
+	bool is_operand = first == TOKEN_LOWER || first == TOKEN_NUMBER || first == TOKEN_SIZE || first == TOKEN_DURATION;
+	bool continues = next == TOKEN_STAR || next == TOKEN_SLASH || next == TOKEN_PLUS || next == TOKEN_MINUS ||
+	                 next == TOKEN_PERCENT || next == TOKEN_OTHERWISE;
+	return !p->basic && ((is_operand && continues) || starts_word_expr(p) || first == TOKEN_CASE ||
+	                     parse_starts_if(p) || parse_starts_function(p));
+}
+
+static struct syntax_value *parse_amount(struct parser *p)
+{
+	uint32_t first = p->at;
+	bool had_sizes = p->has_sizes;
+	p->has_sizes = true;
+	struct syntax_expr *expr = parse_before_finally(p);
+	p->has_sizes = had_sizes;
+	struct syntax_value *value = expr != NULL ? value_make(p, SYNTAX_VALUE_EXPR, first) : NULL;
+	if (value != NULL)
+		value->expr = expr;
+	return value;
+}
+
+static struct syntax_value *parse_value_of(struct parser *p, struct slice key)
+{
+	if ((slice_is(key, "script") || slice_is(key, "prepare")) && parse_kind(p, 0) == TOKEN_LINES)
+		return parse_lines(p);
+	if ((slice_is(key, "cpu") || slice_is(key, "memory") || slice_is(key, "timeout")) && starts_amount(p))
+		return parse_amount(p);
+	return parse_value(p, slice_is(key, "parameters") ? FLAVOUR_PARAMETERS : FLAVOUR_SETTING);
+}
+
 static bool parse_setting(struct parser *p, struct syntax_setting *ret_setting)
 {
 	uint32_t first = p->at;
 	if (!parse_key(p, "a setting's name", &ret_setting->key) ||
 	    !parse_expect_sign(p, TOKEN_EQUAL, "\"=\"", "a setting is written name = value"))
 		return false;
-	ret_setting->value = parse_value(p, slice_is(ret_setting->key.text, "parameters") ? FLAVOUR_PARAMETERS : FLAVOUR_SETTING);
+	ret_setting->value = parse_value_of(p, ret_setting->key.text);
 	if (ret_setting->value == NULL)
 		return false;
 	ret_setting->span = parse_span(p, first);

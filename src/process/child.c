@@ -20,7 +20,6 @@
 #include <spawn.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sys/queue.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
@@ -35,7 +34,6 @@ struct child {
 	child_exited *exited;
 	void *context;
 	pid_t pid; /* of the shim that it had */
-	int input; /* With `watches_stdin`, this is the reading end of the pipe to stdin. Otherwise it is -1. */
 };
 
 /* A shim, from before its process exists until that has been collected. */
@@ -366,7 +364,6 @@ static bool open_descriptors(const struct child_options *options, int ret_ours[3
 	settings.limits = options->limits;
 	settings.no_core_dumps = options->no_core_dumps;
 	settings.expendable = options->expendable;
-	settings.awaits_group = options->awaits_group;
 	settings.terminal = options->terminal;
 	settings.without_group = options->without_group;
 	ret_theirs[SHIM_ORDER] = order_file_write(&(struct order_contents){
@@ -441,9 +438,6 @@ int child_start(struct children *children, const struct child_options *options, 
 	if (open_descriptors(options, ours, theirs) && (shim = give_to_idle(children, theirs)) == NULL)
 		shim = give_to_new(children, theirs, options->argv[0]);
 	int failure = errno;
-	int input = shim != NULL && options->watches_stdin ? theirs[SHIM_STDIN] : -1;
-	if (input >= 0)
-		theirs[SHIM_STDIN] = -1;
 	close_all(theirs, SHIM_DESCRIPTORS);
 	if (shim == NULL) {
 		close_all(ours, 3);
@@ -451,7 +445,7 @@ int child_start(struct children *children, const struct child_options *options, 
 	}
 	shim->enters_sandbox = isolation_enters_sandbox(options->isolation);
 	shim->child = mem_zero(sizeof *shim->child);
-	*shim->child = (struct child){shim, exited, context, shim->handle >= 0 ? shim->pid : 0, input};
+	*shim->child = (struct child){shim, exited, context, shim->handle >= 0 ? shim->pid : 0};
 	memcpy(ret_descriptors, ours, sizeof ours);
 	*ret_child = shim->child;
 	return 0;
@@ -476,14 +470,7 @@ void child_destroy(struct child *child)
 		take_child(shim);
 		dismiss(shim);
 	}
-	close_all(&child->input, 1);
 	mem_free(child);
-}
-
-size_t child_unread_input(const struct child *child)
-{
-	int size = 0;
-	return child->input >= 0 && ioctl(child->input, FIONREAD, &size) == 0 ? (size_t)size : 0;
 }
 
 int child_pid(const struct child *child)

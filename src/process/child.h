@@ -32,15 +32,12 @@ struct child_options {
 	const char *const *env;         /* "NAME=value", NULL at the end; nothing else is inherited */
 	const char *directory;          /* working directory */
 	const char *stdin_path;         /* If this is not NULL, that file replaces the pipe to stdin. */
-	bool watches_stdin;             /* The caller will use child_unread_input. */
 	const char *stdout_path;        /* an existing file that receives stdout, so that its pipe stays empty; NULL: none */
 	const struct isolation_request *isolation; /* NULL: none */
 	struct child_limits limits;
 	bool no_core_dumps;             /* of the shim and all below it, because `env` has secrets */
 	bool expendable;                /* as in struct launch */
-	/* The command's group and the writers of its outputs are awaited; see AWAITS_WRITERS. */
-	bool awaits_group;
-	struct slice outputs;           /* These are the declared outputs, in the format of open_outputs.h. */
+	struct slice outputs;           /* The writers of these outputs (open_outputs.h) are awaited. */
 	bool terminal;                  /* the first descriptor is the socket of process/terminal.h */
 	bool without_group;             /* no control group, even where one is allowed: the tree of processes must do */
 };
@@ -73,8 +70,6 @@ void child_terminate(struct child *child); /* SIGTERM to its process group */
 void child_kill(struct child *child);      /* SIGKILL to all below the shim */
 /* Before it has exited: kills all below the shim and forgets it; `exited` is not called. */
 void child_destroy(struct child *child);
-/* With `watches_stdin`, this returns the number of bytes that are still in the pipe to stdin. */
-size_t child_unread_input(const struct child *child);
 int child_pid(const struct child *child);  /* of the shim; 0: it has not started yet */
 
 #endif

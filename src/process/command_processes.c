@@ -3,10 +3,9 @@
 #include "process/command_processes.h"
 
 #include "base/memory.h"
-#include "os/clock.h"
 #include "process/descendants.h"
-#include "process/open_outputs.h"
 #include "process/processes.h"
+#include "process/writers.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -15,8 +14,6 @@
 #include <unistd.h>
 
 #define LOOK_MS 100
-/* The list of processes is not taken in one moment, so one look can miss a writer that has just been forked. */
-#define EMPTY_LOOKS 2
 #define NAMES_MAX 6 /* This many names of processes fit in COMMAND_NAMES_SIZE. */
 
 void command_processes_init(struct command_processes *command, pid_t pid, pid_t group, pid_t session)
@@ -27,18 +24,16 @@ void command_processes_init(struct command_processes *command, pid_t pid, pid_t 
 
 void command_processes_finish(struct command_processes *command)
 {
-	mem_free(command->directory);
-	mem_free(command->outputs);
+	writers_destroy(command->writers);
 	mem_free(command->servers);
 	*command = (struct command_processes){0};
 }
 
-void command_processes_await_writers(struct command_processes *command, const char *directory, struct slice outputs)
+void command_processes_await_writers(struct command_processes *command, const char *directory, struct slice outputs,
+                                     int take_stdout)
 {
 	command->awaited = AWAITS_WRITERS;
-	command->directory = mem_string(directory);
-	command->outputs = outputs.size != 0 ? mem_copy(outputs.data, outputs.size) : NULL;
-	command->outputs_size = outputs.size;
+	command->writers = writers_create(directory, outputs, take_stdout, command->group, command->session);
 }
 
 void command_processes_await(struct command_processes *command, enum command_awaited awaited)
@@ -60,31 +55,6 @@ static bool is_other_in_session(const struct command_processes *command, const s
 	return is_in_session(command, process) && process->pid != command->pid;
 }
 
-static enum open_output output_of(const struct command_processes *command, const struct process *process)
-{
-	struct slice outputs = {command->outputs, command->outputs_size};
-	return is_in_session(command, process) ? open_outputs_find(process->pid, command->directory, outputs)
-	                                       : OUTPUT_NOT_OPEN;
-}
-
-/* Every background job inherits standard output, and a job such as `timeout 600 monitor &` is not meant to finish. So
- * an inherited output counts only for a process that the leader of its group has left behind. */
-static bool is_writer(const struct command_processes *command, const struct process *process)
-{
-	enum open_output output = output_of(command, process);
-	return output == OUTPUT_OPENED || (output == OUTPUT_INHERITED && !processes_is_running(process->group));
-}
-
-static bool has_output_open(const struct command_processes *command, const struct process *process)
-{
-	return output_of(command, process) != OUTPUT_NOT_OPEN;
-}
-
-static bool has_no_output_open(const struct command_processes *command, const struct process *process)
-{
-	return is_in_session(command, process) && !has_output_open(command, process);
-}
-
 static bool is_in_own_group(const struct command_processes *command, const struct process *process)
 {
 	return process->group == command->first_pid;
@@ -102,7 +72,13 @@ static bool is_outsider(const struct command_processes *command, const struct pr
 
 static bool is_awaited_by_step(const struct command_processes *command, const struct process *process)
 {
-	return process->group == command->group || is_writer(command, process);
+	return writers_include(command->writers, process);
+}
+
+static bool is_any(const struct command_processes *command, const struct process *process)
+{
+	(void)command, (void)process;
+	return true;
 }
 
 typedef bool process_test(const struct command_processes *command, const struct process *process);
@@ -169,24 +145,20 @@ static pid_t joined_group(const struct command_processes *command)
 static void note_end(void *context, pid_t pid, int status)
 {
 	struct command_processes *command = context;
+	bool awaits_writers = command->awaited == AWAITS_WRITERS && command->status == 0;
+	const struct process *writer = awaits_writers ? writers_find_killed(command->writers, pid, status) : NULL;
+	if (writer != NULL) {
+		snprintf(command->notice, sizeof command->notice,
+		         "clusterd: the background process %s (%d) was killed while it wrote an output, perhaps for "
+		         "lack "
+		         "of memory\n",
+		         writer->name, (int)writer->pid);
+		command->status = W_EXITCODE(0, SIGKILL);
+	}
 	if (pid != command->pid)
 		return;
 	command->pid = 0;
 	command->status = status;
-}
-
-static bool writers_remain(struct command_processes *command)
-{
-	bool found = group_remains(command);
-	if (!found && monotonic_ms() < command->next_look)
-		return true;
-	if (!found) {
-		found = has_descendant(command, is_writer);
-		command->next_look = monotonic_ms() + LOOK_MS;
-	}
-	command->is_waiting |= found;
-	command->empty_looks = found ? 0 : command->empty_looks + 1;
-	return command->empty_looks < EMPTY_LOOKS;
 }
 
 static bool others_remain(struct command_processes *command)
@@ -195,7 +167,7 @@ static bool others_remain(struct command_processes *command)
 	case AWAITS_NOTHING:
 		return false;
 	case AWAITS_WRITERS:
-		return command->status == 0 && writers_remain(command);
+		return command->status == 0 && writers_remain(command->writers);
 	case AWAITS_GROUP:
 		return group_remains(command);
 	case AWAITS_SESSION:
@@ -206,48 +178,33 @@ static bool others_remain(struct command_processes *command)
 	return true;
 }
 
-static const char *describe_wait(struct command_processes *command)
+static void describe(struct command_processes *command, const char *text, process_test *test)
 {
 	char names[COMMAND_NAMES_SIZE];
-	bool has_names = name_descendants(command, is_awaited_by_step, names);
-	snprintf(command->notice, sizeof command->notice,
-	         "clusterd: the command has exited; waiting for its background processes%s%s\n", has_names ? ": " : "",
-	         names);
-	return command->notice;
-}
-
-static const char *describe_kill(struct command_processes *command)
-{
-	char names[COMMAND_NAMES_SIZE];
-	size_t size = 0;
-	if (name_descendants(command, has_output_open, names))
-		size += (size_t)snprintf(command->notice, sizeof command->notice,
-		                         "clusterd: killing background processes that have the output open; if they "
-		                         "write to it, it is incomplete, so let the script wait for them: %s\n",
-		                         names);
-	if (name_descendants(command, has_no_output_open, names))
-		size += (size_t)snprintf(command->notice + size, sizeof command->notice - size,
-		                         "clusterd: killing background processes that have no output open, so their "
-		                         "work may be incomplete: %s\n",
-		                         names);
-	return size != 0 ? command->notice : NULL;
+	if (name_descendants(command, test, names))
+		snprintf(command->notice, sizeof command->notice, "%s: %s\n", text, names);
 }
 
 const char *command_processes_update(struct command_processes *command)
 {
-	bool was_waiting = command->is_waiting;
+	command->notice[0] = '\0';
 	command->has_children = !descendants_reap(note_end, command);
 	command->others_remain = command->pid == 0 && command->has_children && others_remain(command);
-	if (command->is_waiting && !was_waiting)
-		return describe_wait(command);
-	bool has_succeeded = command->awaited == AWAITS_WRITERS && !command_processes_remain(command) &&
-	                     command->status == 0;
-	return has_succeeded && command->has_children ? describe_kill(command) : NULL;
+	bool has_succeeded = command->awaited == AWAITS_WRITERS && command->pid == 0 && command->status == 0;
+	if (has_succeeded && command->others_remain && !command->is_waiting && writers_are_awaited(command->writers)) {
+		describe(command, WRITERS_NOTICE, is_awaited_by_step);
+		command->is_waiting = command->notice[0] != '\0';
+	} else if (has_succeeded && !command->others_remain && command->has_children) {
+		describe(command, "clusterd: killing background processes that write no output", is_any);
+	}
+	return command->notice[0] != '\0' ? command->notice : NULL;
 }
 
 int command_processes_timeout(const struct command_processes *command)
 {
-	return command->pid == 0 && command->others_remain && command->awaited != AWAITS_ALL ? LOOK_MS : -1;
+	if (command->pid != 0 || !command->others_remain || command->awaited == AWAITS_ALL)
+		return -1;
+	return command->awaited == AWAITS_WRITERS ? writers_timeout(command->writers) : LOOK_MS;
 }
 
 bool command_processes_remain(const struct command_processes *command)

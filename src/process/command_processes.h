@@ -17,8 +17,7 @@
 /* This selects the processes that must end besides the command's own. */
 enum command_awaited {
 	AWAITS_NOTHING,
-	/* After a success, the command's group must end, and so must the writers of declared outputs in its session. */
-	AWAITS_WRITERS,
+	AWAITS_WRITERS, /* After a success, the writers of the step's outputs must end (writers.h). */
 	AWAITS_GROUP,   /* The group in which the command was started must end. */
 	AWAITS_SESSION, /* All descendants must end, except those that have a session of their own. */
 	AWAITS_ALL,
@@ -53,27 +52,25 @@ struct command_processes {
 	enum command_awaited awaited;
 	bool others_remain;
 	bool is_waiting; /* An update has reported the wait for writers. */
-	int empty_looks; /* This many consecutive looks have found no writer. */
-	msec next_look;
-	char *directory;
-	char *outputs;
-	size_t outputs_size;
+	struct writers *writers;
 	struct command_server *servers;
 	size_t server_count;
 	size_t server_capacity;
-	char notice[2 * (COMMAND_NAMES_SIZE + 160)];
+	char notice[COMMAND_NAMES_SIZE + 160];
 };
 
 /* `group` and `session` are those in which the command starts. Each is `pid` if the command is its leader. */
 void command_processes_init(struct command_processes *command, pid_t pid, pid_t group, pid_t session);
 void command_processes_finish(struct command_processes *command);
-/* Sets AWAITS_WRITERS. `outputs` has the format of open_outputs.h, and is relative to `directory`. Both are copied. */
-void command_processes_await_writers(struct command_processes *command, const char *directory, struct slice outputs);
+/* Sets AWAITS_WRITERS. The arguments are those of writers_create. */
+void command_processes_await_writers(struct command_processes *command, const char *directory, struct slice outputs,
+                                     int take_stdout);
 void command_processes_await(struct command_processes *command, enum command_awaited awaited);
 
 /* Collects the children that have ended, and looks for awaited processes. Call it after SIGCHLD, and whenever the
  * timeout is not -1. Returns text for the step's log, or NULL. Under AWAITS_WRITERS, that text names the processes for
- * which the wait begins, or the processes of the session that are not awaited, which the caller then kills. */
+ * which the wait begins, or the others, which the caller then kills. If a writer has died of SIGKILL, the text names it,
+ * and the status becomes that of SIGKILL. */
 const char *command_processes_update(struct command_processes *command);
 /* Returns the milliseconds until the next update, or -1. No signal reports that a process has left a group or closed a
  * file. */

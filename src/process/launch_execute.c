@@ -153,6 +153,10 @@ void launch_describe(char *ret_text, size_t size, const char *program, const cha
 		         "could not be executed: %.100s: it is in the working directory but not on the PATH; use "
 		         "./%.100s",
 		         program, program);
+	} else if (failure == ENOENT && strcmp(program, "bash") == 0) {
+		snprintf(ret_text, size,
+		         "could not be executed: bash is not on the PATH of the node or image, and `script` needs it; "
+		         "install bash, or use `exec` with another shell");
 	} else if (failure == EACCES && launch_is_noexec(place, is_there ? program : ".")) {
 		snprintf(
 			ret_text, size,

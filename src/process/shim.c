@@ -149,8 +149,9 @@ static void start(struct shim *shim, const struct order_file *order, const int d
 	pid_t pid = launch_start(&launch, &failure);
 	if (failure == 0) {
 		command_processes_init(&shim->command, pid, pid, pid);
-		if (settings->awaits_group && !shim->enters_sandbox)
-			command_processes_await_writers(&shim->command, order->directory, order->outputs);
+		if (order->outputs.size != 0 && (order->isolation == NULL || !order->isolation->sandbox))
+			command_processes_await_writers(&shim->command, order->directory, order->outputs,
+			                                descriptors[SHIM_STDOUT]);
 		return;
 	}
 	if (pid >= 0 && launch.directory != NULL && chdir(launch.directory) != 0) {
@@ -175,10 +176,11 @@ static void run(struct shim *shim, const int descriptors[SHIM_DESCRIPTORS])
 	else
 		start(shim, &order, descriptors);
 	order_file_close(&order);
-	/* The pipes are the command's alone: they end when it and what it started have ended. */
+	/* The pipes are the command's alone: they end when it and what it started have ended. But the wait for
+	 * writers watches standard output, and reports to standard error. */
 	int log = shim->command.awaited == AWAITS_WRITERS ? descriptors[SHIM_STDERR] : -1;
 	for (int i = SHIM_STDIN; i <= SHIM_STDERR; i++) {
-		if (descriptors[i] != log)
+		if (log < 0 || i == SHIM_STDIN)
 			close(descriptors[i]);
 	}
 	if (shim->command.pid > 0)

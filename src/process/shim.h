@@ -25,7 +25,6 @@ struct shim_settings {
 	struct child_limits limits;
 	bool no_core_dumps;
 	bool expendable;
-	bool awaits_group;
 	bool without_group;
 	bool terminal;
 };

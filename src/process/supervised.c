@@ -485,7 +485,6 @@ static int write_order(const struct supervised_options *options)
 		.stop_signal = options->stop_signal,
 		.stop_alone = options->stop_alone,
 		.expendable = options->expendable,
-		.awaits_group = options->awaits_group,
 		.attached = options->streams != NULL,
 		.terminal = options->streams != NULL && options->streams->terminal,
 		.secret_count = options->secret_count,

@@ -70,8 +70,6 @@ struct supervisor {
 	struct output outputs[OUTPUTS];
 	struct output times[OUTPUTS];
 	int streams[3]; /* of an attached command, instead of `outputs` */
-	bool watches_input;
-	int input; /* With `watches_input`, this is the command's standard input. */
 	bool attached;  /* so this process is not reused */
 	char cgroup[CGROUP_PATH_SIZE]; /* "": none */
 	struct supervised_exit exit;
@@ -374,26 +372,6 @@ static void note_token(struct supervisor *supervisor, char *const *env)
 	}
 }
 
-/* A command that reads its input moves the offset. If it opens /dev/stdin instead, only the access time changes. */
-static void watch_input(struct supervisor *supervisor, int input)
-{
-	supervisor->input = fcntl(input, F_DUPFD_CLOEXEC, 0);
-	supervisor->watches_input = supervisor->input >= 0;
-	futimens(input, (const struct timespec[]){{0}, {.tv_nsec = UTIME_OMIT}});
-}
-
-static void note_input_read(struct supervisor *supervisor)
-{
-	struct stat status;
-	if (!supervisor->watches_input)
-		return;
-	if (lseek(supervisor->input, 0, SEEK_CUR) > 0 ||
-	    (fstat(supervisor->input, &status) == 0 && status.st_atime != 0))
-		mknod(SUPERVISOR_INPUT_READ, S_IFREG | 0600, 0);
-	close(supervisor->input);
-	supervisor->watches_input = false;
-}
-
 static void start_command(struct supervisor *supervisor)
 {
 	const struct supervisor_order *order = supervisor->order;
@@ -415,8 +393,6 @@ static void start_command(struct supervisor *supervisor)
 			not_started(supervisor, errno, "could not be executed: cannot create its standard input");
 			return;
 		}
-		if (supervisor->command.input.size != 0)
-			watch_input(supervisor, launch.standard[0]);
 		launch.standard[1] = output_open(&supervisor->outputs[OUT], &supervisor->times[OUT], false, order);
 		launch.standard[2] = output_open(&supervisor->outputs[COMPLAINTS], &supervisor->times[COMPLAINTS], true, order);
 		launch.standard[1] = output_redirect(launch.standard[1], supervisor->command.stdout_path);
@@ -442,14 +418,18 @@ static void start_command(struct supervisor *supervisor)
 	strays_mark_children(NULL);
 	if (launch.standard[0] >= 0)
 		close(launch.standard[0]);
-	close(launch.standard[1]);
+	bool awaits_writers = failure == 0 && supervisor->command.outputs.size != 0 &&
+	                      (launch.isolation == NULL || !launch.isolation->sandbox);
+	if (!awaits_writers)
+		close(launch.standard[1]);
 	close(launch.standard[2]);
 	if (launch.cgroup_entrance >= 0)
 		close(launch.cgroup_entrance);
 	if (failure == 0) {
 		command_processes_init(&supervisor->processes, pid, pid, pid);
-		if (order->awaits_group && !isolation_enters_sandbox(launch.isolation))
-			command_processes_await_writers(&supervisor->processes, launch.directory, supervisor->command.outputs);
+		if (awaits_writers)
+			command_processes_await_writers(&supervisor->processes, launch.directory,
+			                                supervisor->command.outputs, launch.standard[1]);
 		return;
 	}
 	launch_describe_start(text, sizeof text, &launch, pid, failure);
@@ -506,7 +486,6 @@ static void run(struct supervisor *supervisor)
 static void write_record(struct supervisor *supervisor)
 {
 	const struct timespec moment = {.tv_sec = 1};
-	note_input_read(supervisor);
 	supervisor->exit.ended_ms = wall_ms();
 	supervisor->exit.usage = descendants_take_usage();
 	supervisor->exit.out_of_memory = cgroup_was_out_of_memory(supervisor->cgroup);

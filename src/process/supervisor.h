@@ -13,7 +13,6 @@
  *   exit                how it ended, written whole, then renamed to this name: there means ended. It is not synced: it is there after
  *                       the daemon has died, and after the machine has, so has the command ("lost" then). Not written when a signal to the
  *                       supervisor has ended it and no daemon was there: the machine is being shut down
- *   input-read          This empty file says that a command with `awaits_group` has read its `input`.
  *   work/               the command's working directory
  *   stdout.N, stderr.N  output; N is how many bytes were written before those of this file. A file has `log_size` bytes at most, the
  *                       `log_files` newest are kept. Not there: nothing was written
@@ -31,7 +30,6 @@
 
 #include <stdint.h>
 
-#define SUPERVISOR_INPUT_READ "input-read"
 #define SUPERVISOR_MASKED_VARIABLE "stdout-masked" /* This file names a variable whose value was masked on stdout. */
 
 /* First in main(): when this process is to be the starter (and so the supervisors), does not return. */
@@ -69,8 +67,7 @@ struct supervised_options {
 	int stop_signal;
 	bool stop_alone; /* it goes to the command, not to its process group */
 	bool expendable; /* as in struct launch */
-	bool awaits_group; /* The command's group and the writers of its outputs are awaited; see AWAITS_WRITERS. */
-	struct slice outputs; /* These are the declared outputs, in the format of open_outputs.h. */
+	struct slice outputs; /* The writers of these outputs (open_outputs.h) are awaited. */
 	msec stop_grace;
 	struct cgroup_limits limits; /* they apply only where cgroup_enable_limits has succeeded */
 	/* On loop_now's clock; 0: none. At that time the supervisor kills the task, with or without a daemon, and the task is lost. */

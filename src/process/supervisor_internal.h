@@ -23,7 +23,6 @@ struct supervisor_order {
 	int stop_signal;
 	bool stop_alone;
 	bool expendable;
-	bool awaits_group;
 	bool attached; /* SUPERVISOR_STREAMS follows */
 	bool terminal;
 	uint32_t log_files;

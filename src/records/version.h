@@ -213,6 +213,7 @@ enum {
 	FEATURE_VIEW_ROLE = 12,         /* A token can have the role `view`. */
 	FEATURE_DEFAULT_ISOLATION = 12, /* A unit records its registrar, and there are `trusted` and `access`. */
 	FEATURE_NAMESPACES = 12,        /* Names can have the prefix of a namespace, and projects own their volumes. */
+	FEATURE_SCRIPTS = 12,           /* There are `script` and computed resources, and steps have safer defaults. */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

@@ -1,7 +1,7 @@
 # The init of a sandbox runs in foreign roots, so it is static and has no sanitizer. The daemon contains a copy.
 add_executable(clusterd-init init/main.c init/filter.c init/privileges.c ../process/launch_execute.c ../process/terminal.c
   ../process/rights.c ../process/descendants.c ../process/processes.c ../process/command_processes.c
-  ../process/open_outputs.c ../base/memory.c ../base/utf8.c ../base/wildcard.c)
+  ../process/open_outputs.c ../process/writers.c ../base/memory.c ../base/utf8.c ../base/wildcard.c)
 target_include_directories(clusterd-init PRIVATE ${CMAKE_SOURCE_DIR}/src)
 target_compile_definitions(clusterd-init PRIVATE _GNU_SOURCE)
 target_compile_options(clusterd-init PRIVATE -Wall -Wextra -Os -ffunction-sections -fdata-sections)

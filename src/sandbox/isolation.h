@@ -114,11 +114,9 @@ struct isolation_request {
 	uint32_t shared_volumes;                /* other tasks may be using it */
 	uint32_t given_volumes;                 /* Although it is shared, the user takes it over from root. */
 	uint32_t read_only_volumes;
-	uint32_t copied_volumes; /* while it is empty, it is filled from the image */
-	bool signal_alone;       /* signals go to the command, not to its process group */
-	/* The command's group and the writers of its outputs are awaited; see AWAITS_WRITERS. */
-	bool awaits_group;
-	struct slice outputs;          /* These are the declared outputs, in the format of process/open_outputs.h. */
+	uint32_t copied_volumes;       /* while it is empty, it is filled from the image */
+	bool signal_alone;             /* signals go to the command, not to its process group */
+	struct slice outputs;          /* The writers of these outputs (process/open_outputs.h) are awaited. */
 	bool is_task;                  /* its parent is a supervisor, which signals it only to stop it */
 	struct isolation_paths hidden; /* absolute paths of files and directories that the sandbox must not see */
 	bool restricted;               /* The node has the option sandbox-strict. */

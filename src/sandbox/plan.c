@@ -150,7 +150,8 @@ static void plan_container(const struct plan_input *input, struct launch_plan *p
 	    (!input->account->switches || input->account->uid != 0))
 		plan_fail(failure, 0,
 		          "`capabilities` can be added only to a task that runs as root, under a root daemon%s", hint);
-	plan->process_one = input->has_runtime && request->process_one;
+	/* The exit of process 1 would kill the writers of a step's outputs. */
+	plan->process_one = input->has_runtime && request->process_one && request->outputs.size == 0;
 	if (input->has_runtime && request->network && request->host_name.size != 0)
 		plan->host_name = request->host_name.data;
 }
@@ -162,7 +163,6 @@ bool plan_make(const struct plan_input *input, struct launch_plan *ret_plan, str
 	                           .argv = input->argv,
 	                           .env = plan_environment(input),
 	                           .directory = input->directory,
-	                           .awaits_group = input->request->awaits_group,
 	                           .signal_alone = input->request->signal_alone};
 	if (input->image != NULL) {
 		plan_image(input, &plan, &failure);

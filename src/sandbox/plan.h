@@ -77,7 +77,6 @@ struct launch_plan {
 	const char *directory;       /* where the command starts */
 	const char *image_directory; /* has to be created in the image; NULL: none */
 	int stop_signal;             /* replaces SIGTERM; 0: nothing does */
-	bool awaits_group;           /* as in the request */
 	bool signal_alone;           /* signals go to the command, not to its process group */
 	bool process_one;            /* the command replaces init */
 	const char *host_name;       /* NULL: that of the host */

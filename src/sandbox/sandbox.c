@@ -115,7 +115,6 @@ static int write_order(const struct isolated *isolated)
 	order.replaces = isolated->plan.process_one;
 	order.attended = order.filters && isolated->request.attended;
 	order.terminal = isolated->launch->terminal;
-	order.awaits_group = isolated->plan.awaits_group;
 	order.signal_alone = isolated->plan.signal_alone;
 	order.applies_profile = isolated->defers_profile && account->capabilities == 0;
 	memcpy(order.ulimits, isolated->request.ulimits, sizeof order.ulimits);

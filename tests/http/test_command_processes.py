@@ -34,6 +34,25 @@ WRAPPER = shlex.join([sys.executable, "-c", "import signal, subprocess, sys; sig
 # This program exits while a background process still has to write the output.
 WRITER = """exec 4>made; { sleep "$1"; echo late >&4; } & """
 
+# In each of these scripts, a background process writes the result after the script has exited. Some pause for longer
+# than the time for which outputs are watched.
+SLOW = "sh -c 'sleep 1; printf la; sleep 6; echo te'"
+KILLED = "sh -c 'exec >made; sleep 2; kill -9 $$'"
+WRITERS = {
+    "left_behind": ("File", "timeout 300 sh -c '(sleep 0.8; echo late) &'; true", 'stdout = file  output = "made"'),
+    "opens_late": ("File", "timeout 300 sh -c 'sleep 1; printf la >made; sleep 6; echo te >>made' &", 'output = "made"'),
+    "inherits": ("File", f"timeout 300 {SLOW} &", 'stdout = file  output = "made"'),
+    "captured": ("Text", f"setsid {SLOW} &", "stdout = text"),
+    "result": ("Text", "(sleep 0.8; echo late) >made &", 'stdout = text  result = "made"'),
+    "printed": ("File", "(sleep 0.8; echo late) >made & echo made", "stdout = text"),
+    "beside_a_monitor": ("Text", "timeout 300 sh -c 'while sleep 0.5; do echo busy >&2; done' &\n"
+                         "(sleep 0.8; echo late) >made &", 'stdout = text  result = "made"'),
+    "after_a_monitor": ("Text", "while sleep 0.5; do echo busy >&2; done & echo late", "stdout = text"),
+    "other_killed": ("File", "sh -c 'sleep 1; kill -9 $$' & echo late >made", 'output = "made"'),
+    "killed": ("File", f"{KILLED} &", 'output = "made"'),
+    "killed_below": ("File", f"timeout 300 {KILLED} &", 'output = "made"'),
+}
+
 
 class Row(NamedTuple):
     """A command, in which {} is one of those programs, and what becomes of the program.
@@ -47,28 +66,27 @@ class Row(NamedTuple):
     publish: str
     lock: str
     announce: str
-    step_waits: bool
 
 
 TABLE = {
-    "plain": Row("exec {}", "ends", "ends", "ends", "server", True),
-    "timeout": Row("exec timeout 300 {}", "ends", "ends", "ends", "server", True),
-    "shell": Row("{}; true", "ends", "ends", "ends", "server", True),
-    "two_shells": Row("({}; true); true", "ends", "ends", "ends", "server", True),
-    "background": Row("{} & wait", "ends", "ends", "ends", "ends", True),
-    "shell_timeout": Row("timeout 300 {}; true", "killed", "ends", "awaited", "server", True),
-    "shell_trap": Row("trap : TERM; timeout 300 {}; true", "killed", "ends", "awaited", "server", True),
-    "two_shells_trap": Row("trap : TERM; ({}; true); true", "ends", "ends", "ends", "server", True),
-    "pipeline_trap": Row("trap : TERM; cat | cat | {}", "ends", "ends", "ends", "server", True),
-    "wrapper": Row(f"exec {WRAPPER} {{}}", "ends", "ends", "ends", "server", True),
-    "job_control": Row("set -m; {} & wait", "killed", "ends", "awaited", "server", True),
+    "plain": Row("exec {}", "ends", "ends", "ends", "server"),
+    "timeout": Row("exec timeout 300 {}", "ends", "ends", "ends", "server"),
+    "shell": Row("{}; true", "ends", "ends", "ends", "server"),
+    "two_shells": Row("({}; true); true", "ends", "ends", "ends", "server"),
+    "background": Row("{} & wait", "ends", "ends", "ends", "ends"),
+    "shell_timeout": Row("timeout 300 {}; true", "killed", "ends", "awaited", "server"),
+    "shell_trap": Row("trap : TERM; timeout 300 {}; true", "killed", "ends", "awaited", "server"),
+    "two_shells_trap": Row("trap : TERM; ({}; true); true", "ends", "ends", "ends", "server"),
+    "pipeline_trap": Row("trap : TERM; cat | cat | {}", "ends", "ends", "ends", "server"),
+    "wrapper": Row(f"exec {WRAPPER} {{}}", "ends", "ends", "ends", "server"),
+    "job_control": Row("set -m; {} & wait", "killed", "ends", "awaited", "server"),
     # The command of a task or a step already leads a session, so setsid forks there.
-    "setsid": Row("exec setsid --wait {}", "killed", "ends", "ends", "server", False),
-    "detached": Row("setsid {} & wait", "killed", "killed", "awaited", "left", False),
-    "substitution": Row("exec {} 3> >(exec gzip >$0/log.gz)", "ends", "ends", "ends", "server", True),
-    "shell_substitution": Row("{} 3> >(exec gzip >$0/log.gz); true", "ends", "ends", "ends", "server", True),
-    "stubborn": Row("STUBBORN=1 exec {}", "+killed", "+killed", "+awaited", "+awaited", True),
-    "stubborn_child": Row("STUBBORN=1 {}; true", "+killed", "+killed", "+awaited", "+awaited", True),
+    "setsid": Row("exec setsid --wait {}", "killed", "ends", "ends", "server"),
+    "detached": Row("setsid {} & wait", "killed", "killed", "awaited", "left"),
+    "substitution": Row("exec {} 3> >(exec gzip >$0/log.gz)", "ends", "ends", "ends", "server"),
+    "shell_substitution": Row("{} 3> >(exec gzip >$0/log.gz); true", "ends", "ends", "ends", "server"),
+    "stubborn": Row("STUBBORN=1 exec {}", "+killed", "+killed", "+awaited", "+awaited"),
+    "stubborn_child": Row("STUBBORN=1 {}; true", "+killed", "+killed", "+awaited", "+awaited"),
 }
 
 
@@ -85,7 +103,7 @@ class CommandProcesses(FileTest):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        cls.node = cls.start("a")
+        cls.node = cls.start("a", "--exec-slots", "32")
         cls.node.await_ready()
         os.chdir(cls.root)
         cases = tempfile.TemporaryDirectory()
@@ -222,49 +240,53 @@ class CommandProcesses(FileTest):
         self.stop_tasks(True)
 
     def run_steps(self, settings):
-        """Every command also leaves processes that are not awaited: one reads the output, and one leaves the group."""
+        """Each step's result must be "late". Two commands also leave processes that must not be awaited."""
         others = "touch made; timeout 300 sleep 300 <made >other & (sleep 0.3; exec setsid sleep 300) & "
-        flow = ["import File"]
+        steps = {}
         for name, row in TABLE.items():
-            row = row._replace(command=others + row.command.replace("$0/", "").replace("& wait", "& wait $!"))
-            _, command = self.command(name, row, WRITER, "0.8" if row.step_waits else "300")
-            flow.append(f'process Step_{name}() -> File {{ exec = {json.dumps(command)}  output = "made"'
-                        f"  retries = 0  {settings} }}  workflow Run_{name}() -> File {{ Step_{name}() }}")
-        (self.root / "steps.flow").write_text("\n".join(flow))
+            command = row.command.replace("$0/", "").replace("& wait", "& wait $!")
+            _, words = self.command(name, row._replace(command=others * (name == "plain") + command), WRITER, "0.8")
+            steps[name] = f'File {{ exec = {json.dumps(words)}  output = "made"'
+        for name, (result, script, more) in WRITERS.items():
+            steps[name] = f"{result} {{ script = {json.dumps(script)}  {more}"
+        (self.root / "steps.flow").write_text("import File" + "".join(
+            f"\nprocess Step_{name}() -> {step}  retries = 0  {settings} }}"
+            f"\nworkflow Run_{name}() -> {step.split()[0]} {{ Step_{name}() }}" for name, step in steps.items()))
         self.run_ok("process", "register", "steps.flow")
-        started = {name: self.node.post(f"/v1/workflows/Run_{name}/start", {})["id"] for name in TABLE}
-        sizes = {name: self.node.get(f"/v1/instances/{instance}?wait=50s")["result"]["size"]
-                 for name, instance in started.items()}
-        self.assertEqual(sizes, {name: len("late\n") if row.step_waits else 0 for name, row in TABLE.items()})
-        for name, row in TABLE.items():
-            log = self.run_ok("workflow", "logs", started[name])
-            self.assertRegex(log, r"killing background processes.*timeout \(\d+\)", name)
-            if row.step_waits:
-                self.assertRegex(log, r"waiting for its background processes: .*bash \(\d+\)", name)
-        self.run_steps_with_standard_output(settings)
+        started = {name: self.node.post(f"/v1/workflows/Run_{name}/start", {})["id"] for name in reversed(steps)}
+        for name, instance in started.items():
+            with self.subTest(name):
+                ended = self.node.get(f"/v1/instances/{instance}?wait=50s")
+                if name.startswith("killed"):
+                    self.assertRegex(ended["error"], r"process (sh|sleep) \(\d+\) was killed while it wrote an output")
+                    continue
+                result = ended["result"]
+                self.assertEqual(len(result) + 1 if isinstance(result, str) else result["size"], len("late\n"))
+                if name in ("plain", "beside_a_monitor"):
+                    log = self.run_ok("workflow", "logs", instance)
+                    self.assertRegex(log, r"waiting for its background processes: .*sh \(\d+\)")
+                    self.assertRegex(log, r"killing background processes that write no output.*timeout \(\d+\)")
 
-    def run_steps_with_standard_output(self, settings):
-        """The monitor only inherits the output. One writer is left behind by `timeout`, and one opens the output."""
-        monitor = "timeout 300 sh -c 'touch began; sleep 300' & until [ -e began ]; do sleep 0.1; done; "
-        writers = {"Orphan": "timeout 300 sh -c '(sleep 0.8; echo late) &'; true",
-                   "Named": "timeout 300 sh -c 'exec >>made; touch open; sleep 0.8; echo late' & "
-                            "until [ -e open ]; do sleep 0.1; done"}
-        (self.root / "stdout.flow").write_text("import File" + "".join(f"""
-            process {name}() -> File {{ exec = {json.dumps(["sh", "-c", monitor + writer])}  stdout = file
-              output = "made"  retries = 0  timeout = {10 * SLOWNESS}s  {settings} }}
-            workflow Run{name}() -> File {{ {name}() }}""" for name, writer in writers.items()))
-        self.run_ok("process", "register", "stdout.flow")
-        for instance in [self.node.post(f"/v1/workflows/Run{name}/start", {})["id"] for name in writers]:
-            self.assertEqual(self.node.get(f"/v1/instances/{instance}?wait=50s")["result"]["size"], len("late\n"))
-            log = self.run_ok("workflow", "logs", instance)
-            self.assertRegex(log, r"killing background processes that have the output open.*timeout \(\d+\)")
-            self.assertNotIn("no output open", log)
+    def test_run_says_that_a_step_waits(self):
+        marker = self.cases / "seen"
+        script = f"setsid sh -c 'until [ -e {marker} ]; do sleep 0.1; done; echo 1' >out &"
+        (self.root / "waits.flow").write_text(f"""
+            process Plain() -> Number {{ script = "{script}"  result = "out" }}
+            process Scheduled = Plain {{ cpu = 0.01 }}
+            workflow Main() -> Number {{ Plain() + Scheduled() }}""")
+        process = self.clusterctl("run", "waits.flow", errors=subprocess.PIPE)
+        with process.stderr:
+            said = sorted(process.stderr.readline().decode() for _ in range(2))
+            marker.touch()
+            self.assertEqual(process.wait(30 * SLOWNESS), 0)
+        for line, name in zip(said, ("Plain", "Scheduled")):
+            self.assertRegex(line, name + r" \(call \d\): the command has exited; waiting for .*sh \(\d+\)")
 
     def test_step(self):
         self.run_steps("")
 
     def test_step_with_resources(self):
-        self.run_steps("cpu = 0.05")
+        self.run_steps("cpu = 0.01")
 
     @unittest.skipUnless(can_sandbox(), "no sandbox")
     def test_step_in_a_sandbox(self):
@@ -278,7 +300,7 @@ class CommandProcesses(FileTest):
 
         def start():  # The bounding set belongs to a thread, and its children inherit it.
             self.assertEqual(libc.prctl(PR_CAPBSET_DROP, CAP_SYS_PTRACE, 0, 0, 0), 0)
-            return self.add("untracing")
+            return self.add("untracing", "--exec-slots", "32")
 
         with ThreadPoolExecutor() as pool:
             self.node = pool.submit(start).result()

@@ -1,4 +1,4 @@
-"""The settings `stdin` and `prepare` on a real node, for steps with and without resources."""
+"""The settings `script`, `stdin` and `prepare` on a real node, for steps with and without resources."""
 
 import json
 import os
@@ -68,31 +68,37 @@ class Stdin(Steps):
             self.assertEqual(json.loads(done.stdout), expected)
             self.assertEqual(self.recreated().strip(), expected)
 
-    def test_reading_arguments_that_the_command_has_causes_a_warning(self):
-        steps = {
-            "Reads": 'exec = ["sh", "-c", "cat", ...files, f"{text}"]',
-            "OneByte": 'exec = ["sh", "-c", "dd bs=1 count=1", files]  env = {TEXT: text}',
-            "Opens": 'exec = ["sh", "-c", "cat /dev/stdin", files, text]',
-            "Ignores": 'exec = ["true", files, text]',
-            "NeedsOne": 'exec = ["sh", "-c", "cat", text]',
-            "HasChosen": 'exec = ["sh", "-c", "cat", files, text]  stdin = arguments',
-        }
-        source = "".join(f"process {name}(files: [File], text: Text) -> File "
-                         f'{{ {settings}  stdout = file  output = "out"  RESOURCES }}\n'
-                         for name, settings in steps.items())
-        calls = ", ".join(f"{name}([], {text})" for name in steps for text in ('""', "long"))
-        said = self.flow(f"{source} workflow Main(long: Text) -> [File] {{ [{calls}] }}", "x" * 100_000).stderr
-        self.assertEqual(sorted(said.splitlines()), [
-            f"clusterctl: warning: {name} (2 calls): it has read its standard input, which has its arguments as JSON; "
-            "set `stdin = none`, or `stdin = arguments` if that is intended" for name in ("OneByte", "Opens", "Reads")])
-
-    def test_so_does_reading_them_for_a_result_that_is_text(self):
+    def test_a_command_that_has_every_argument_gets_none(self):
         done = self.flow("""
             process Join(files: [File]) -> Text { exec = ["cat", ...files]  stdout = text  RESOURCES }
-            process Leave() -> Text { exec = ["sh", "-c", "sleep 600 >/dev/null 2>&1 &"]  stdout = text  RESOURCES }
+            process Leave() -> Text { script = "sleep 600 >/dev/null & cat"  stdout = text  RESOURCES }
             workflow Main() -> [Text] { [Join([]), Leave()] }""")
-        self.assertEqual(json.loads(done.stdout), ['{"files":[]}', ""])
-        self.assertRegex(done.stderr, r"\Aclusterctl: warning: Join: it has read its standard input.*\n\Z")
+        self.assertEqual((json.loads(done.stdout), done.stderr), (["", ""], ""))
+
+    def test_a_script_has_its_parameters(self):
+        done = self.flow('''
+            process Show(sample: {id: Text, files: [File]}) -> Text {
+              script = """
+                echo "$sample_id" $(cat "${sample_files[@]}")
+              """
+              stdout = text  RESOURCES
+            }
+            workflow Main(data: File) -> Text { Show({id: "$(a)", files: [data, data]}) }''', "data")
+        self.assertEqual(json.loads(done.stdout), "$(a) content content")
+        self.assertEqual(self.recreated(), "$(a) content content\n")
+        said = self.flow("""process Step() -> () { script = "true"  env = {PATH: "/nowhere"}  RESOURCES }
+                            workflow Main() -> () { Step() }""", code=1).stderr
+        self.assertIn("bash is not on the PATH of the node or image, and `script` needs it", said)
+
+    def test_a_timeout_is_computed_for_each_attempt(self):
+        source = """process Step(n: Number) -> Number {
+                      script = "((CLUSTERD_ATTEMPT == 2)) || sleep 600; echo 2"  RESOURCES
+                      timeout = if attempt == 1 { 100ms / n } else { 10m }  backoff = 1ms
+                    }
+                    workflow Main(n: Number) -> Number { Step(n) with {retries = RETRIES} }"""
+        self.assertIn("timeout of 50 ms", self.flow(source.replace("RETRIES", "0"), "2", code=1).stderr)
+        self.assertIn("cannot evaluate `timeout`", self.flow(source.replace("RETRIES", "0"), "0", code=1).stderr)
+        self.assertEqual(self.flow(source.replace("RETRIES", "1"), "2").stdout, "2\n")
 
 
 class Prepare(Steps):
@@ -117,6 +123,9 @@ class Prepare(Steps):
         self.addCleanup(Path("recipe").write_text, "first")
         self.assertEqual(self.use("tool").stdout, '["second"]\n')
         self.assertEqual(self.recreated(), "second\n")
+
+    def test_a_failure_inside_a_pipe_counts(self):
+        self.assertIn("prepare failed with exit code 3", self.use("echo ran", prepare="(exit 3) | cat", code=1).stderr)
 
     def test_a_failure_shows_its_output_and_leaves_nothing_for_the_next_attempt(self):
         prepare = f'mkdir left "$CLUSTERD_PREPARED/left"; echo no such package; cat {self.root}/fixed'
@@ -221,6 +230,34 @@ class Environments(Steps):
         self.assertEqual([path.exists() for path in (old, recent, used_again, running)], [False, True, True, True])
         self.assertEqual(self.kept_output(), "")
         self.run_ok("workflow", "terminate", self.last())
+
+
+class ComputedResources(Steps):
+    def test_each_attempt_reserves_its_own_amounts(self):
+        Path("main.flow").write_text('''import File
+            process Step(data: File, n: Number) -> Text {
+              script = """
+                ((CLUSTERD_ATTEMPT > 1))
+                while ((n == 1)) && [ ! -e RELEASE ]; do sleep 0.1; done
+                echo $CLUSTERD_MEMORY_MB
+              """
+              cpu = n / 100  memory = data.size * 4M * attempt * n  stdout = text  backoff = 1ms
+            }
+            workflow Main(data: File) -> [Text] { [Step(data, 1), Step(data, 2), Step(data, 3) with {memory = 50M}] }
+            '''.replace("RELEASE", str(self.root / "release")))
+        self.run_ok("process", "register", "main.flow")
+        instance = self.run_ok("workflow", "start", "Main", "data").strip()
+        reserved = "SELECT reserved_cpu, reserved_memory FROM node_room"
+        until(lambda: self.node.sql(reserved) == [[10, 64 << 20]])
+        self.node.kill()
+        for file in ("endpoint", "http-endpoint"):
+            (self.node.directory / file).unlink()
+        type(self).node = self.start("a")
+        self.node.await_ready()
+        until(lambda: self.node.sql("SELECT cpu, memory FROM workload") == [[10, 64 << 20]])
+        (self.root / "release").touch()
+        self.assertEqual(json.loads(self.run_ok("workflow", "wait", instance)), ["64", "128", "50"])
+        self.assertEqual(self.node.sql("SELECT count(*) FROM task_request WHERE attempt < 0"), [[0]])
 
 
 if __name__ == "__main__":

@@ -1,5 +1,6 @@
 #include "registration.h"
 
+#include "records/version.h"
 #include "base/memory.h"
 #include "world.h"
 
@@ -44,7 +45,9 @@ static bool do_register(struct registry *registry, const struct texts *texts, bo
 	struct error error = {0};
 	for (uint32_t i = 0; i < texts->count; i++)
 		files[i] = (struct source_file){.path = SLICE("program.flow"), .text = buffer_slice(&texts->files[i])};
-	int code = registry_register(registry, files, texts->count, NULL, 0, dry_run, ret_registration, &diagnostics,
+	/* Only a version of an earlier release may have a `_ =` that guards nothing, and the engine must still run it. */
+	int code = registry_register_at(registry, FEATURE_SCRIPTS - 1, files, texts->count, NULL, 0, dry_run,
+	                                ret_registration, &diagnostics,
 	                             &error);
 	if (code != 0)
 		buffer_format(failure, "registering gives %s:\n%s\n", error_name(code),

@@ -3,6 +3,7 @@
  * Each workflow also runs with `keep_going`.
  *
  *   clusterd-property-retries FIRST_SEED RUNS */
+#include "records/version.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "scopes.h"
@@ -128,7 +129,9 @@ static bool try_seed(uint64_t seed, bool keep_going)
 	scopes_generate_retryable(&random, &arena, &source);
 	const struct source_file file = {.path = SLICE("random.flow"), .text = buffer_slice(&source)};
 	registry_create(&registry);
-	int code = registry_register(registry, &file, 1, NULL, 0, false, &registration, NULL, NULL);
+	/* Only a version of an earlier release may have a `_ =` that guards nothing, and the engine must still run it. */
+	int code = registry_register_at(registry, FEATURE_SCRIPTS - 1, &file, 1, NULL, 0, false, &registration, NULL,
+	                                NULL);
 	assert(code == 0);
 	bool recovered = run_with_retries(registry_find(registry, SLICE("Main"), 0), &random, keep_going);
 	registration_finish(&registration);

@@ -3,6 +3,7 @@
  * still running when a scope ends. Some runs are cancelled, and some continue from a checkpoint after every few steps.
  *
  *   clusterd-property-scopes FIRST_SEED RUNS */
+#include "records/version.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "scopes.h"
@@ -224,7 +225,9 @@ static bool try_seed(uint64_t seed, struct counts *counts)
 	const struct node *root = scopes_generate(&random, &arena, &source);
 	const struct source_file file = {.path = SLICE("random.flow"), .text = buffer_slice(&source)};
 	registry_create(&registry);
-	bool fine = registry_register(registry, &file, 1, NULL, 0, false, &registration, &diagnostics, NULL) == 0;
+	/* Only a version of an earlier release may have a `_ =` that guards nothing, and the engine must still run it. */
+	bool fine = registry_register_at(registry, FEATURE_SCRIPTS - 1, &file, 1, NULL, 0, false, &registration,
+	                                 &diagnostics, NULL) == 0;
 	if (fine) {
 		const struct definition *workflow = registry_find(registry, SLICE("Main"), 0);
 		int64_t cancel_at = (int64_t)random_below(&random, (uint64_t)scopes_evaluate(root, NEVER).time);

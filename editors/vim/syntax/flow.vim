@@ -21,6 +21,7 @@ syntax match flowFunction "\<\%(len\|range\|contains\|split\|join\|flatten\|text
 
 syntax match flowEscape contained "\\\%(u\x\{4}\|.\)"
 syntax region flowString start=+"+ skip=+\\.+ end=+"+ oneline contains=flowEscape
+syntax region flowString start=+"""+ end=+""""\@!+
 syntax region flowFormat start=+\<f"+ skip=+\\.+ end=+"+ oneline contains=flowEscape,flowHole,flowBrace
 syntax region flowHole contained matchgroup=flowEscape start="{" end="}" oneline contains=TOP
 syntax match flowBrace contained "{{\|}}"

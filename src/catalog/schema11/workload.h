@@ -5,15 +5,16 @@
 #define CLUSTERD_CATALOG_SCHEMA11_WORKLOAD_H
 
 /* clang-format off */
-/* Joins, as `r`, what one task or attempt asks for. */
-#define JOIN_REQUEST(name, version, attempt) \
+/* Joins, as `r`, what one task or attempt asks for. The row of its job comes first, if there is one. */
+#define JOIN_REQUEST(name, version, job, attempt) \
 	" LEFT JOIN task_request AS r ON r.name = " name " AND r.version = " version " AND r.attempt =" \
-	"  (SELECT max(attempt) FROM task_request WHERE name = " name " AND version = " version " AND attempt <= " attempt ")"
+	" coalesce((SELECT attempt FROM task_request WHERE name = " name " AND version = " version " AND attempt = -" job ")," \
+	"  (SELECT max(attempt) FROM task_request WHERE name = " name " AND version = " version " AND attempt <= " attempt "))"
 #define JOB_ATTEMPT "coalesce(j.attempt & 65535, 1)"
 #define KIND_OF_JOB "iif(j.type = 'step', 'step', 'job')"
 #define LIVE_TASKS \
 	" FROM allocation AS a INDEXED BY allocation_finished CROSS JOIN job AS j ON j.id = a.job" \
-	JOIN_REQUEST("j.name", "a.version", JOB_ATTEMPT)
+	JOIN_REQUEST("j.name", "a.version", "j.id", JOB_ATTEMPT)
 /* The steps that the leader keeps in memory, without those that a job stands for. */
 #define ACTIVE_STEPS \
 	" FROM call_entry AS e INDEXED BY call_entry_lane CROSS JOIN pi_call AS c USING (instance, ref)" \
@@ -32,6 +33,9 @@
 	"  instance INTEGER NOT NULL, PRIMARY KEY (queue, started_by)" \
 	") STRICT, WITHOUT ROWID;" \
 	"INSERT INTO call_share SELECT queue, '', count(*), min(ready_ms), max(instance) FROM call_entry WHERE queue <> 1 GROUP BY 1;" \
+	NODE_ROOM_VIEW WORKLOAD_VIEW("c.called_ms")
+
+#define NODE_ROOM_VIEW \
 	"CREATE VIEW node_room AS WITH task AS MATERIALIZED" \
 	" (SELECT a.node, r.cpu, r.memory, a.resources" LIVE_TASKS " WHERE a.finished_ms IS NULL)," \
 	" used AS (SELECT node, sum(cpu) AS cpu, sum(memory) AS memory FROM task GROUP BY 1)," \
@@ -42,8 +46,10 @@
 	"  (SELECT '{' || group_concat('\"' || e.key || '\":' ||" \
 	"    max((SELECT count(*) FROM json_each(e.value)) - coalesce(number, 0), 0)) || '}'" \
 	"   FROM json_each(n.resources) AS e LEFT JOIN held ON held.node = n.id AND resource = e.key) AS free_resources" \
-	" FROM node AS n LEFT JOIN used AS u ON u.node = n.id WHERE n.cpu IS NOT NULL;" \
-	WORKLOAD_VIEW("c.called_ms")
+	" FROM node AS n LEFT JOIN used AS u ON u.node = n.id WHERE n.cpu IS NOT NULL;"
+
+#define CALL_READY_MS \
+	"coalesce((SELECT nullif(ready_ms, 0) FROM call_entry WHERE instance = c.instance AND ref = c.ref), c.called_ms)"
 
 /* `ready_ms` is the time since which the call `c` has waited. */
 #define WORKLOAD_VIEW(ready_ms) \
@@ -59,7 +65,7 @@
 	"   WHEN j.next_task >= j.count AND (SELECT min(coalesce(due_ms, 0)) FROM job_task WHERE job = j.id) > unixepoch() * 1000" \
 	"   THEN 'backoff' END AS reason" \
 	"  FROM job AS j INDEXED BY job_finished LEFT JOIN pi_instance AS i ON i.id = j.instance" \
-	"  LEFT JOIN pi_call AS c ON c.instance = j.instance AND c.ref = j.ref" JOIN_REQUEST("j.name", "j.version", JOB_ATTEMPT) \
+	"  LEFT JOIN pi_call AS c ON c.instance = j.instance AND c.ref = j.ref" JOIN_REQUEST("j.name", "j.version", "j.id", JOB_ATTEMPT) \
 	"  WHERE j.finished_ms IS NULL AND j.state <> 'stopping' AND j.type NOT IN ('worker', 'periodic')" \
 	"  UNION ALL SELECT 'step', q.process, q.version, s.calls, NULL, s.instance, nullif(s.started_by, ''), q.priority," \
 	"  r.cpu, r.memory, r.resources, s.since_ms, q.id," \
@@ -68,7 +74,7 @@
 	"  FROM call_share AS s CROSS JOIN call_queue AS q ON q.id = s.queue LEFT JOIN pi_call AS c ON (c.instance, c.ref) =" \
 	"   (SELECT instance, ref FROM call_entry INDEXED BY call_entry_lane WHERE queue = q.id LIMIT 1)" \
 	"  LEFT JOIN pi_instance AS i ON i.id = c.instance" \
-	JOIN_REQUEST("q.process", "q.version", "coalesce(c.attempt & 65535, 0) + 1") \
+	JOIN_REQUEST("q.process", "q.version", "0", "coalesce(c.attempt & 65535, 0) + 1") \
 	"  UNION ALL SELECT 'step', c.process, c.version, 1, NULL, c.instance, i.started_by, i.priority, NULL, NULL, NULL," \
 	"  " ready_ms ", NULL, CASE WHEN i.state = 'paused' THEN 'paused' WHEN c.state = 'backoff' THEN 'backoff' END" \
 	ACTIVE_STEPS " AND c.state <> 'running')" \

@@ -45,6 +45,12 @@ int catalog_task_request_put(struct catalog *catalog, const struct catalog_task_
 	return STATEMENT_RUN(catalog, STATEMENT_TASK_REQUEST_PUT, ROW_VALUES(TASK_REQUEST_COLUMNS));
 }
 
+int catalog_task_request_delete(struct catalog *catalog, struct slice name, uint32_t version, int64_t attempt)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_TASK_REQUEST_DELETE, sql_name(name), sql_number(version),
+	                     sql_number(attempt));
+}
+
 int catalog_call_lane_add(struct catalog *catalog, uint64_t queue, uint64_t lane)
 {
 	return STATEMENT_RUN(catalog, STATEMENT_CALL_LANE_ADD, sql_number(queue), sql_number(lane));

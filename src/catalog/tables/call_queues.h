@@ -23,7 +23,7 @@
 	FIRST(uint64_t, queue, number) NEXT(struct slice, started_by, name) NEXT(uint64_t, calls, number) \
 	NEXT(msec, since_ms, number) NEXT(uint64_t, instance, number)
 #define TASK_REQUEST_COLUMNS(FIRST, NEXT) \
-	FIRST(struct slice, name, name) NEXT(uint32_t, version, number) NEXT(uint32_t, attempt, number) \
+	FIRST(struct slice, name, name) NEXT(uint32_t, version, number) NEXT(int64_t, attempt, number) \
 	NEXT(uint32_t, cpu, optional) NEXT(uint64_t, memory, optional) NEXT(struct slice, resources, filled) \
 	NEXT(struct slice, task_program, filled) NEXT(struct slice, task_arguments, filled) NEXT(uint32_t, task_workers, number)
 
@@ -38,6 +38,7 @@
 	X(STATEMENT_CALL_SHARE_PUT, "INSERT OR REPLACE INTO call_share" ROW_INSERT(CALL_SHARE_COLUMNS)) \
 	X(STATEMENT_CALL_SHARE_DELETE, "DELETE FROM call_share WHERE queue = ?1 AND started_by = ?2") \
 	X(STATEMENT_TASK_REQUEST_PUT, "INSERT OR REPLACE INTO task_request" ROW_INSERT(TASK_REQUEST_COLUMNS)) \
+	X(STATEMENT_TASK_REQUEST_DELETE, "DELETE FROM task_request WHERE name = ?1 AND version = ?2 AND attempt = ?3") \
 	X(STATEMENT_CALL_LANE_ADD, "INSERT OR IGNORE INTO call_lane (queue, lane) VALUES (?1, ?2)") \
 	X(STATEMENT_CALL_LANE_PRUNE, "DELETE FROM call_lane WHERE queue = ?1 AND lane = ?2" \
 	  " AND NOT EXISTS (SELECT 1 FROM call_entry WHERE queue = ?1 AND lane = ?2)") \
@@ -79,6 +80,7 @@ int catalog_call_shares(struct catalog *catalog, void (*each)(void *context, con
                         void *context);
 int catalog_call_share_put(struct catalog *catalog, const struct catalog_call_share *row); /* deletes an empty one */
 int catalog_task_request_put(struct catalog *catalog, const struct catalog_task_request *row);
+int catalog_task_request_delete(struct catalog *catalog, struct slice name, uint32_t version, int64_t attempt);
 
 int catalog_call_queues(struct catalog *catalog, void (*each)(void *context, const struct catalog_call_queue *row),
                         void *context);

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "coordinator/state/jobs/personal_jobs.h"
+#include "coordinator/state/jobs/step_jobs.h"
 #include "workflow/registry/released.h"
 
 #include <assert.h>
@@ -61,6 +62,7 @@ const struct effect *machine_effects(const struct machine *machine, size_t *ret_
 void machine_effects_done(struct machine *machine)
 {
 	personal_definitions_sweep(machine);
+	step_jobs_sweep(machine);
 	effects_release(machine);
 	registry_free_released(machine->registry);
 }

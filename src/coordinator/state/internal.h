@@ -83,6 +83,7 @@ struct machine {
 	struct {
 		struct shared_definition *definitions, *unused;
 	} personal; /* See jobs/personal_jobs.c. */
+	struct computed_job *unused_step_jobs; /* See step_job_definition. */
 	struct table written_requests; /* the addresses of the definitions that task_request has; see workload.h */
 	bool has_written_loaded;       /* they include those of the jobs that were loaded */
 	bool is_forecast;              /* A dry run has not uploaded its inputs, so no namespace owns them. */

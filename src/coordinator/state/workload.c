@@ -1,5 +1,6 @@
 /* See workload.h. */
 #include "coordinator/state/workload.h"
+#include "coordinator/state/jobs/step_jobs.h"
 
 #include "base/json_writer.h"
 #include "base/memory.h"
@@ -103,7 +104,7 @@ static void write_command(const struct definition *definition, struct buffer *pr
 	json_end_array(&json);
 }
 
-static int put_request(struct machine *machine, const struct definition *definition, uint32_t attempt)
+static int put_request(struct machine *machine, const struct definition *definition, int64_t attempt)
 {
 	const struct job_settings *job = definition->job;
 	struct buffer resources = BUFFER_EMPTY, program = BUFFER_EMPTY, arguments = BUFFER_EMPTY;
@@ -137,12 +138,13 @@ static int put_request(struct machine *machine, const struct definition *definit
 /* A process has a row for each entry of its `memory`. */
 static int write_request(struct machine *machine, const struct definition *used)
 {
+	if (used->kind == DEFINITION_JOB && used->job->step_of != NULL)
+		used = used->job->step_of;
 	if (table_get(&machine->written_requests, (uintptr_t)used, 0) != 0)
 		return 0;
 	table_put(&machine->written_requests, (uintptr_t)used, 1);
 	if (used->kind == DEFINITION_JOB && used->job->owner.size != 0)
 		return put_request(machine, used, 1);
-	/* For the job of a step, this finds the process. */
 	const struct definition *definition = registry_find_for_call(machine->registry, used->name, used->version);
 	if (definition->kind == DEFINITION_JOB)
 		return put_request(machine, definition, 1);
@@ -177,6 +179,14 @@ int workload_write_queue(struct machine *machine, struct call_queue *queue)
 	return code;
 }
 
+static int write_own_request(struct machine *machine, const struct job *job)
+{
+	if (!job_is_over(job->state))
+		return put_request(machine, job->definition, -(int64_t)job->id);
+	return catalog_task_request_delete(machine->catalog, job->definition->name, job->definition->version,
+	                                   -(int64_t)job->id);
+}
+
 /* The first commit looks at everything, because an earlier release may have started it. */
 int workload_write_jobs(struct machine *machine)
 {
@@ -184,8 +194,11 @@ int workload_write_jobs(struct machine *machine)
 	int code = 0;
 	machine->has_written_loaded = true;
 	const struct job *job = all ? machine->jobs : machine->dirty_jobs;
-	for (; job != NULL && code == 0; job = all ? job->hh.next : job->next_dirty)
+	for (; job != NULL && code == 0; job = all ? job->hh.next : job->next_dirty) {
 		code = write_request(machine, job->definition);
+		if (code == 0 && step_job_is_computed(job))
+			code = write_own_request(machine, job);
+	}
 	const struct allocation *task = all ? machine->allocations : machine->dirty_allocations;
 	for (; task != NULL && code == 0; task = all ? task->hh.next : task->next_dirty)
 		code = write_request(machine, task->definition);

@@ -2,7 +2,8 @@
  *
  * call_share counts the calls of a queue for each token that started their instances. The token is not a trait of the queue
  * itself, because it must not change the order of the calls. task_request has what the tasks and steps of a definition ask
- * for and run, also for the view `job_program`. The catalog otherwise has only the definition's source. */
+ * for and run, also for the view `job_program`. The catalog otherwise has only the definition's source.
+ * The job of a step that computes its resources has a row of its own while it lives, with its negated id as the attempt. */
 #ifndef CLUSTERD_COORDINATOR_STATE_WORKLOAD_H
 #define CLUSTERD_COORDINATOR_STATE_WORKLOAD_H
 

@@ -5,6 +5,7 @@
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/utf8.h"
+#include "process/writers.h"
 #include "records/namespace.h"
 
 #include <inttypes.h>
@@ -12,6 +13,7 @@
 
 #define ITEM_COST 200 /* bytes of a page that an item takes besides its text */
 #define READ_MIN 1024
+#define WAIT_TAIL_SIZE 16384 /* The line about a wait is looked for in this many of the last bytes of a log. */
 
 struct source {
 	struct step_log_entry entry;
@@ -24,6 +26,7 @@ struct log_page {
 	struct arena arena;
 	const char *node_name;
 	size_t room;
+	bool only_waits;
 	uint64_t last;
 	bool removed; /* a log of the instance has been deleted */
 	struct source *sources;
@@ -76,6 +79,7 @@ struct log_page *log_page_create(const struct step_logs *logs, const struct allo
 	const struct step_log_entry *entries = step_logs_list(logs, &count);
 	page->node_name = arena_string(&page->arena, slice_of(query->node_name));
 	page->room = query->size;
+	page->only_waits = query->only_waits;
 	page->removed = step_logs_removed(logs, query->instance);
 	page->last = take_number(&cursor);
 	uint64_t listed = 0;
@@ -88,7 +92,8 @@ struct log_page *log_page_create(const struct step_logs *logs, const struct allo
 			listed = take_number(&cursor);
 			offset = take_number(&cursor);
 		}
-		if (listed == entry->id || entry->id > page->last)
+		if (query->only_waits ? entry->open || entry->allocation != 0
+		                      : listed == entry->id || entry->id > page->last)
 			add_source(page, logs, allocations, entry, listed == entry->id ? offset : 0);
 	}
 	return page;
@@ -134,6 +139,23 @@ static void write_item(const struct log_page *page, const struct source *source,
 
 enum progress { LOG_FINISHED, LOG_WAITING, LOG_UNREAD };
 
+static enum progress read_wait(struct log_page *page, struct source *source, struct json_writer *json)
+{
+	struct buffer tail = BUFFER_EMPTY;
+	uint64_t start;
+	bool at_end;
+	if (source->entry.open && page->room >= READ_MIN)
+		task_output_read(source->directory, source->name, -1, WAIT_TAIL_SIZE, &tail, &start, &at_end, NULL);
+	const char *line = tail.size != 0 ? memmem(tail.data, tail.size, WRITERS_NOTICE, strlen(WRITERS_NOTICE)) : NULL;
+	const char *end = line != NULL ? memchr(line, '\n', (size_t)(tail.data + tail.size - line)) : NULL;
+	if (end != NULL && end - line < READ_MIN - ITEM_COST) {
+		write_item(page, source, 0, (struct slice){line, (size_t)(end - line)}, json);
+		page->room -= (size_t)(end - line) + ITEM_COST;
+	}
+	buffer_finish(&tail);
+	return LOG_FINISHED;
+}
+
 static enum progress read_source(struct log_page *page, struct source *source, struct json_writer *json)
 {
 	struct buffer bytes = BUFFER_EMPTY;
@@ -167,7 +189,7 @@ void log_page_read(struct log_page *page, struct buffer *out)
 	json_begin_array(&json, "items");
 	for (size_t i = 0; i < page->count; i++) {
 		struct source *source = &page->sources[i];
-		enum progress progress = read_source(page, source, &json);
+		enum progress progress = (page->only_waits ? read_wait : read_source)(page, source, &json);
 		more = more || progress == LOG_UNREAD;
 		if (progress == LOG_UNREAD && source->offset == 0 && source->entry.id > page->last)
 			break;

@@ -17,6 +17,7 @@ struct log_page_query {
 	struct slice cursor;
 	size_t size; /* bytes of output at most */
 	const char *node_name;
+	bool only_waits; /* See ReadLogs. */
 };
 
 /* Selects the logs to read; on the loop's thread. The cursor consists of digits and dots. */

@@ -26,6 +26,7 @@ struct collection {
 	struct gathering gathering;
 	uint64_t instance;
 	uint32_t ref;
+	bool only_waits;
 	struct slice cursor;
 };
 
@@ -90,6 +91,7 @@ static void read_locally(struct log_service *service, uint64_t connection, uint3
 		.cursor = slice_of(request->after),
 		.size = size > PAGE_SIZE_MIN ? size : PAGE_SIZE_MIN,
 		.node_name = service->options.node_name,
+		.only_waits = request->only_waits,
 	};
 	struct reading *reading = mem_zero(sizeof *reading);
 	reading->job.run = reading_run;
@@ -128,6 +130,7 @@ static void prepare_request(struct gathering *gathering, uint64_t node, Clusterd
 	body->node = node;
 	body->instance = collection->instance;
 	body->ref = collection->ref;
+	body->only_waits = collection->only_waits;
 	body->after = arena_string(&gathering->arena, cursor_of(collection->cursor, node));
 	body->local_size = RESPONSE_SIZE / (uint32_t)gathering->node_count + 1;
 	request->body_case = CLUSTERD__WIRE__REQUEST__BODY_READ_LOGS;
@@ -203,6 +206,7 @@ int log_service_request(struct log_service *service, uint64_t connection, uint32
 			return ERR_BUSY;
 		collection->instance = request->instance;
 		collection->ref = request->ref;
+		collection->only_waits = request->only_waits;
 		collection->cursor = slice_of(arena_string(&collection->gathering.arena, slice_of(request->after)));
 	}
 	return 0;

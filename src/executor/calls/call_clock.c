@@ -48,7 +48,8 @@ static msec deadline_of(const struct call *call)
 static msec next_check(const struct call *call, msec now)
 {
 	msec heartbeat = call->clock.heartbeat > 0 ? call->clock.heartbeat : MSEC_NEVER;
-	msec period = msec_earlier(call->clock.timeout, heartbeat) / 3;
+	/* If the timeout is computed, the leader's deadline is the default timeout. */
+	msec period = msec_earlier(msec_earlier(call->clock.timeout, PROCESS_TIMEOUT_DEFAULT), heartbeat) / 3;
 	return msec_earlier(deadline_of(call), now + (period > RENEWAL_MIN_MS ? period : RENEWAL_MIN_MS));
 }
 

@@ -10,6 +10,7 @@
 #include "executor/calls/piped.h"
 #include "executor/calls/prepared.h"
 #include "workflow/steps/command_words.h"
+#include "workflow/steps/demand.h"
 #include "workflow/steps/outputs.h"
 #include "workflow/steps/step_key.h"
 
@@ -84,7 +85,7 @@ static bool add_outputs(struct exec_call *call, struct buffer *scratch, struct s
 	if (scratch->size == 0)
 		buffer_append_slice(scratch, *value);
 	bool found = output_files_find(buffer_slice(&call->outputs), call->call.directory, buffer_slice(&call->digests),
-	                               piped_has_read(call->child), secret_values_mask(call->call.secrets), scratch, &warnings);
+	                               secret_values_mask(call->call.secrets), scratch, &warnings);
 	*value = buffer_slice(scratch);
 	if (warnings.size != 0) {
 		struct json_writer json = {.out = metadata};
@@ -262,14 +263,14 @@ static int execute(struct exec_call *call, struct error *error)
 	options.isolation = isolation;
 	struct slice outputs = SLICE("");
 	if (result == 0)
+		result = step_demand_of(call->call.process, args, call->call.key.attempt & EXECUTOR_ATTEMPT_MASK,
+		                        &(struct step_demand){0}, error);
+	if (result == 0)
 		result = outputs_evaluate(call->call.process, args, call->words, &arena, &outputs, error);
-	options.watches_stdin = outputs.size != 0 && settings->stdin_form == STDIN_UNSET;
-	options.awaits_group = settings->output != NULL;
-	options.outputs = output_files_list(outputs, &arena);
-	if (isolation != NULL) {
-		isolation->awaits_group = options.awaits_group;
+	options.outputs = output_files_list(outputs, process_output_form(call->call.process) != STDOUT_NONE,
+	                                    settings->result_path, &arena);
+	if (isolation != NULL)
 		isolation->outputs = options.outputs;
-	}
 	if (result == 0 && settings->output != NULL)
 		result = output_files_begin(outputs, call->call.directory, &arena, &call->digests, &options.stdout_path, error);
 	if (result == 0)

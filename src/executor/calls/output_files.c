@@ -82,12 +82,27 @@ static void list_rule(struct slice rule, struct arena *arena, struct buffer *lis
 	buffer_append_char(list, '\0');
 }
 
-struct slice output_files_list(struct slice outputs, struct arena *arena)
+static void add_entry(struct buffer *list, char kind, struct slice path)
+{
+	buffer_format(list, "%c%.*s", kind, SLICE_ARGS(path));
+	buffer_append_char(list, '\0');
+}
+
+/* The paths that a program prints are known only after its end, so until then they may be any in its directory. */
+struct slice output_files_list(struct slice outputs, bool reads_result, struct slice result_path, struct arena *arena)
 {
 	struct buffer list = BUFFER_EMPTY;
-	if (outputs.size == 0 || json_kind(json_get(outputs, "result")) != JSON_OBJECT)
-		return SLICE("");
-	list_rule(json_get(outputs, "result"), arena, &list);
+	outputs = outputs.size != 0 ? outputs : SLICE("{}");
+	if (json_kind(json_get(outputs, "result")) == JSON_OBJECT) {
+		add_entry(&list, OPEN_OUTPUTS_GROUP, SLICE(""));
+		list_rule(json_get(outputs, "result"), arena, &list);
+	}
+	if (json_get_bool(outputs, "prints_paths"))
+		add_entry(&list, OPEN_OUTPUTS_PATH, SLICE("."));
+	if (reads_result && result_path.size != 0)
+		add_entry(&list, OPEN_OUTPUTS_PATH, result_path);
+	if ((reads_result && result_path.size == 0) || json_kind(json_get(outputs, "stdout")) == JSON_STRING)
+		add_entry(&list, OPEN_OUTPUTS_STDOUT, SLICE(""));
 	struct slice kept = {arena_string(arena, buffer_slice(&list)), list.size};
 	buffer_finish(&list);
 	return kept;
@@ -180,9 +195,9 @@ static void take_digest(const struct search *search, const char *given, char ret
 static void record_given(struct slice outputs, const char *directory, struct arena *arena, struct buffer *digests)
 {
 	struct search search = {.directory = directory};
-	struct slice list = output_files_list(outputs, arena);
+	struct slice list = output_files_list(outputs, false, SLICE(""), arena);
 	for (const char *entry = list.data; entry < list.data + list.size; entry += strlen(entry) + 1) {
-		if (entry[0] == OPEN_OUTPUTS_PATH)
+		if (entry[0] != OPEN_OUTPUTS_FILES && entry[0] != OPEN_OUTPUTS_DIRECTORIES)
 			continue;
 		if (search.given.count == 0)
 			list_given(&search, outputs);
@@ -430,17 +445,12 @@ static void append_masked(struct buffer *out, struct slice text, struct mask *ma
 	buffer_finish(&masked);
 }
 
-bool output_files_find(struct slice outputs, const char *directory, struct slice digests, bool has_read_stdin,
-                       struct mask *mask, struct buffer *value, struct buffer *warnings)
+bool output_files_find(struct slice outputs, const char *directory, struct slice digests, struct mask *mask,
+                       struct buffer *value, struct buffer *warnings)
 {
 	struct buffer text = BUFFER_EMPTY;
 	struct search search = {.directory = directory, .json = {.out = &text}};
-	bool has_files = json_kind(json_get(outputs, "result")) == JSON_OBJECT;
-	if (has_read_stdin && json_get_bool(outputs, "stdin_is_redundant"))
-		buffer_append_string(has_files ? &search.warnings : warnings,
-		                     "it has read its standard input, which has its arguments as JSON; set "
-		                     "`stdin = none`, or `stdin = arguments` if that is intended\n");
-	if (!has_files)
+	if (json_kind(json_get(outputs, "result")) != JSON_OBJECT)
 		return true;
 	list_given(&search, outputs);
 	for (size_t at = 0, size = CONTENT_HASH_SIZE - 1; at + size <= digests.size; at += size)

@@ -13,12 +13,13 @@
  * output_files_find needs to notice that the step has changed a given file which a pattern matches. */
 int output_files_begin(struct slice outputs, const char *directory, struct arena *arena, struct buffer *digests,
                        const char **ret_stdout_path, struct error *error);
-/* Returns the declared outputs as a list of process/open_outputs.h, in the arena. */
-struct slice output_files_list(struct slice outputs, struct arena *arena);
+/* Returns all outputs of a step as a list of process/open_outputs.h, in the arena. With `reads_result`, the result is
+ * read from `result_path`, or from standard output if that is empty. */
+struct slice output_files_list(struct slice outputs, bool reads_result, struct slice result_path, struct arena *arena);
 /* `value` has the JSON of the step's `result` file, or null. It is replaced by the result with the paths of the outputs.
  * False: an output is missing, and `value` has the message. `mask` may be NULL. The empty buffer `warnings` gets a line
  * for each sign that the result is not what the step's author expects. */
-bool output_files_find(struct slice outputs, const char *directory, struct slice digests, bool has_read_stdin,
-                       struct mask *mask, struct buffer *value, struct buffer *warnings);
+bool output_files_find(struct slice outputs, const char *directory, struct slice digests, struct mask *mask,
+                       struct buffer *value, struct buffer *warnings);
 
 #endif

@@ -27,7 +27,6 @@ struct piped {
 	const struct piped_handler *handler;
 	void *context;
 	struct child_exit how;
-	size_t taken; /* This counts the bytes for stdin. After the exit, it counts only those that were read. */
 	bool exited;
 	bool told;
 };
@@ -179,7 +178,6 @@ static void on_exited(void *context, const struct child_exit *how)
 	struct piped *piped = context;
 	piped->exited = true;
 	piped->how = *how;
-	piped->taken -= piped_queued(piped) + child_unread_input(piped->child);
 	if (how->text[0] != '\0' && !how->not_started)
 		log_write(LOG_WARNING, "executor", "child %d: %s", child_pid(piped->child), how->text);
 	close_stream(&piped->input);
@@ -248,13 +246,6 @@ void piped_write(struct piped *piped, const struct slice *slices, size_t count)
 	if (piped->input == NULL)
 		return;
 	stream_write_slices(piped->input, slices, count);
-	for (size_t i = 0; i < count; i++)
-		piped->taken += slices[i].size;
-}
-
-bool piped_has_read(const struct piped *piped)
-{
-	return piped->taken != 0;
 }
 
 void piped_finish(struct piped *piped)

@@ -31,8 +31,6 @@ int piped_masked_value(const struct piped *piped); /* mask_stream_found for its 
 /* Before it has ended: kills all. NULL is fine. */
 void piped_destroy(struct piped *piped);
 void piped_write(struct piped *piped, const struct slice *slices, size_t count); /* dropped when stdin is closed */
-/* Tells whether a child with `watches_stdin` that has ended had read any of its input. */
-bool piped_has_read(const struct piped *piped);
 void piped_finish(struct piped *piped); /* closes its stdin when all is written */
 size_t piped_queued(const struct piped *piped);
 void piped_terminate(struct piped *piped);

@@ -38,7 +38,7 @@ static void add_words(struct slice list, size_t skipped, struct arena *arena, st
 		buffer_clear(&word);
 		json_unquote(&word, value);
 		check->exec[check->exec_count++] = (struct command_word){
-			slice_of(arena_string(arena, buffer_slice(&word))), -1, NULL};
+			.literal = slice_of(arena_string(arena, buffer_slice(&word))), .param = -1};
 	}
 	buffer_finish(&word);
 }

@@ -174,15 +174,13 @@ static enum task_outcome read_result(struct task *task, const char *work, struct
 
 static bool find_outputs(struct task *task, const char *work, struct buffer *value)
 {
-	char *mark = mem_format("%s/" SUPERVISOR_INPUT_READ, task->directory);
 	struct buffer *warnings = &files_of(task)->warnings;
 	struct buffer digests = BUFFER_EMPTY;
 	buffer_clear(warnings);
 	read_digests(task, &digests);
 	bool found = output_files_find(to_slice(task->order->call->outputs), work, buffer_slice(&digests),
-	                               access(mark, F_OK) == 0, secret_values_mask(task->secrets), value, warnings);
+	                               secret_values_mask(task->secrets), value, warnings);
 	buffer_finish(&digests);
-	mem_free(mark);
 	return found;
 }
 

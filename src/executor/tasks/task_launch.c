@@ -137,9 +137,10 @@ static int execute(struct task *task, struct error *error)
 		how.streams = task->streams;
 		how.input = to_slice(order->call->input);
 		how.stdout_path = stdout_path;
-		how.awaits_group = order->call->outputs.len != 0 &&
-		                   !slice_is(to_slice(order->call->outputs), OUTPUTS_ONLY_STDIN);
-		how.outputs = output_files_list(to_slice(order->call->outputs), &arena);
+		if (order->call->is_step)
+			how.outputs = output_files_list(to_slice(order->call->outputs),
+			                                order->output < TASK_OUTPUT_UNIT,
+			                                to_slice(order->call->result_path), &arena);
 		how.expendable = order->call->instance != 0;
 		task_isolate(task, &how, &arena);
 		if (order->call->is_step)

@@ -37,10 +37,8 @@ int task_step_describe(const struct task *task, struct supervised_options *optio
 	struct isolation_request *request = NULL;
 	isolation_choose_step(&task->allocations->options.isolation, &settings, !task->record.image_directory, arena,
 	                      &request, NULL);
-	if (request != NULL) {
-		request->awaits_group = options->awaits_group;
+	if (request != NULL)
 		request->outputs = options->outputs;
-	}
 	options->isolation = request;
 	if (call->stdin_path.len != 0) {
 		char *path = mem_format("%s/work/%.*s", task->directory, SLICE_ARGS(to_slice(call->stdin_path)));

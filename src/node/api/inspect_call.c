@@ -13,6 +13,7 @@
 #include "coordinator/state/instances/recorded_call.h"
 #include "coordinator/state/instances/reuse.h"
 #include "workflow/steps/command_words.h"
+#include "workflow/steps/demand.h"
 #include "workflow/steps/outputs.h"
 #include "workflow/types/file_value.h"
 
@@ -98,9 +99,11 @@ static int describe(struct node *node, const Clusterd__Wire__InspectCall *what, 
 	json_write_string(&json, "lineage", node_lineage(node));
 	if (settings->isolation.image.name.size != 0)
 		json_write_slice(&json, "image", settings->isolation.image.name);
-	json_write_uint(&json, "cpu", settings->cpu);
-	if (settings->memory_count != 0)
-		json_write_uint(&json, "memory", settings->memory[process_memory_index(settings, call->attempt)]);
+	struct step_demand demand;
+	step_demand_of(call->process, call->args, call->attempt != 0 ? call->attempt : 1, &demand, NULL);
+	json_write_uint(&json, "cpu", demand.cpu);
+	if (demand.memory != 0)
+		json_write_uint(&json, "memory", demand.memory);
 	catalog_reuse_options(node->catalog, what->instance, &options);
 	json_write_bool(&json, "keep_failed", json_get_bool(buffer_slice(&options), "keep_failed"));
 	buffer_finish(&options);

@@ -44,9 +44,10 @@ void admissions_propose(struct node *node)
 	admissions->is_urgent = false;
 }
 
+/* A group is only compared with others, so any distinct address will do. */
 static const void *group_of(const struct definition *process, uint32_t memory_index)
 {
-	return memory_index != 0 ? &process->settings.memory[memory_index] : NULL;
+	return memory_index != 0 ? (const char *)&process->settings + memory_index : NULL;
 }
 
 const void *admissions_group(const struct call *call)

@@ -1,4 +1,5 @@
 #include "node/calls/internal.h"
+#include "workflow/steps/demand.h"
 
 #include "base/json.h"
 #include "base/memory.h"
@@ -288,13 +289,16 @@ static void hand_out(struct node *node, const struct assignment *assignment)
 	assert(is_trial || (call != NULL && call->state < CALL_DONE));
 	if (!is_trial)
 		node_calls_note(node, spot->site, assignment->call, assignment->after_refusal);
+	struct step_demand demand = {.timeout = process->settings.timeout};
+	if (process->settings.timeout_expression != NULL) /* The node reports an error. */
+		step_demand_of(process, text_slice(call->args), attempt_number(assignment->call.attempt), &demand, NULL);
 	struct call_order order = {
 		.call = assignment->call,
 		.term = raft_term(node->raft),
 		.place = spot->place,
 		.process = process->name,
 		.version = process->version,
-		.timeout_ms = (uint64_t)process->settings.timeout,
+		.timeout_ms = (uint64_t)demand.timeout,
 		.heartbeat_ms = (uint64_t)process->settings.heartbeat,
 		.definition = process,
 		.args = is_trial ? trial_input(node, assignment->call)

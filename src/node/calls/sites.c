@@ -301,7 +301,7 @@ static msec elapsed_of(const struct node *node, const struct call *call)
 {
 	msec elapsed = node_time(node) - call->started_ms;
 	msec timeout = call->process->settings.timeout;
-	if (call->state != CALL_RUNNING || elapsed < 0)
+	if (call->state != CALL_RUNNING || elapsed < 0 || call->process->settings.timeout_expression != NULL)
 		return 0;
 	return elapsed < timeout ? elapsed : timeout;
 }

@@ -244,8 +244,10 @@ void plan_warn_of_misfit(const struct node *node, const struct definition *defin
 	/* Each attempt of a step may ask for another amount of memory. */
 	uint32_t sizes = process->memory_count > 1 ? process->memory_count : 1;
 	uint32_t attempt = 0;
-	while (fits && !is_job && process_is_scheduled(process) && attempt < sizes && attempt <= process->retries)
-		fits = can_ever_fit(node, step_job_derive(definition, attempt++, &arena)->job, 1, &why);
+	while (fits && !is_job && process_is_scheduled(process) && attempt < sizes && attempt <= process->retries) {
+		const struct step_demand demand = step_demand_constant(process, ++attempt);
+		fits = can_ever_fit(node, step_job_derive(definition, &demand, &arena)->job, 1, &why);
+	}
 	if (!fits) {
 		buffer_append_string(out, "warning: ");
 		if (attempt > 1)

@@ -11,6 +11,7 @@
 #include "records/bytes.h"
 #include "workflow/check/check.h"
 #include "workflow/steps/command_words.h"
+#include "workflow/steps/demand.h"
 #include "workflow/steps/outputs.h"
 #include "workflow/steps/step_key.h"
 #include "workflow/types/file_layout.h"
@@ -74,7 +75,9 @@ static void describe_step(struct node *node, const struct allocation *allocation
 	struct slice outputs = SLICE("");
 	struct error error;
 	const char *stdin_path = "";
-	if (outputs_evaluate(process, args, form, arena, &outputs, &error) != 0 ||
+	if (step_demand_of(process, args, attempt_number(allocation->job->call.attempt), &(struct step_demand){0},
+	                   &error) != 0 ||
+	    outputs_evaluate(process, args, form, arena, &outputs, &error) != 0 ||
 	    command_stdin_path(process, args, form, arena, &stdin_path, &error) != 0)
 		packed->failure = bytes_of(arena_string(arena, slice_of(error.text)));
 	if (check_path_fault(slice_of(stdin_path)) == NULL) /* An invalid File makes the step fail when it is placed. */

@@ -126,8 +126,8 @@ static int execute(const struct init *init)
 static void note_start(struct init *init, pid_t pid, pid_t session)
 {
 	command_processes_init(&init->command, pid, pid, session);
-	if (init->order->awaits_group)
-		command_processes_await_writers(&init->command, init->outputs_directory, init->outputs);
+	if (init->outputs.size != 0)
+		command_processes_await_writers(&init->command, init->outputs_directory, init->outputs, STDOUT_FILENO);
 }
 
 /* Returns 0, or errno's value if the command could not be executed. The child writes that in the shared memory. */
@@ -239,7 +239,7 @@ static int start_container(const struct init *init)
 
 /* The task can open and trace this process, so the command waits until it has only the standard descriptors. Returns
  * errno's value, possibly in the child. */
-static int be_process_one(struct init *init, const sigset_t *signals)
+static int be_process_one(struct init *init, sigset_t *signals)
 {
 	int closed[2];
 	siginfo_t info;
@@ -256,6 +256,8 @@ static int be_process_one(struct init *init, const sigset_t *signals)
 		return read(closed[0], &(char){0}, 1) < 0 ? errno : execute(init);
 	}
 	note_start(init, pid, getsid(0));
+	if (init->outputs.size != 0)
+		sigdelset(signals, SIGIO);
 	set_limits(init);
 	close_range(CHANNEL, ~0U, 0);
 	while (command_processes_remain(&init->command)) {
@@ -322,14 +324,15 @@ int main(int argc, char **argv)
 		report_start(&init, start_container(&init));
 		return 127;
 	}
+	sigdelset(&all, SIGIO); /* It stays blocked, for process/writers.h. */
 	int signals = signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK);
 	if (signals < 0)
 		fail("create a descriptor");
 	if (init.order->one_user && init.account.uid == 0)
 		init.user_watch = filter_watch_users();
 	int failure = start(&init);
-	bool may_explain = init.order->attended || init.order->awaits_group || init.user_watch >= 0;
-	close_range(0, may_explain ? STDOUT_FILENO : STDERR_FILENO, 0);
+	bool may_explain = init.order->attended || init.user_watch >= 0;
+	close_range(0, init.outputs.size != 0 ? STDIN_FILENO : may_explain ? STDOUT_FILENO : STDERR_FILENO, 0);
 	report_start(&init, failure);
 	if (failure == 0)
 		watch(&init, signals);

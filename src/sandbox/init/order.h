@@ -32,13 +32,11 @@ struct init_order {
 	uint32_t capabilities;
 	uint32_t withheld;
 	struct confinement confinement;
-	uint32_t filters;   /* system calls */
-	uint32_t one_user;  /* no other user exists in the sandbox */
-	uint32_t contained; /* an OCI runtime starts init, as process 1 */
-	uint32_t signaled;  /* such an init sets this in the file if its exit code stands for a signal */
-	uint32_t replaces;  /* init executes the command in its own process */
-	/* The command's group and the writers of its outputs are awaited; see AWAITS_WRITERS. */
-	uint32_t awaits_group;
+	uint32_t filters;         /* system calls */
+	uint32_t one_user;        /* no other user exists in the sandbox */
+	uint32_t contained;       /* an OCI runtime starts init, as process 1 */
+	uint32_t signaled;        /* such an init sets this in the file if its exit code stands for a signal */
+	uint32_t replaces;        /* init executes the command in its own process */
 	uint32_t signal_alone;    /* signals go to the command, not to its process group */
 	uint32_t terminal;        /* see process/terminal.h */
 	uint32_t attended;        /* see struct isolation_request */

@@ -12,6 +12,13 @@ bool check_may_suggest(struct checker *checker)
 	return checker->suggestion_count < SUGGESTIONS_MAX && ++checker->suggestion_count > 0;
 }
 
+struct diagnostic *check_mistake(struct checker *checker, struct span span, const char *message)
+{
+	if (!checker->is_strict || checker->is_stored)
+		return diagnostics_warning(checker->diagnostics, span, "%s", message);
+	return diagnostics_error(checker->diagnostics, span, "%s", message);
+}
+
 void check_needs_version(struct checker *checker, uint64_t version, struct span span, const char *what)
 {
 	if (checker->unit->since < version)

@@ -84,6 +84,7 @@ struct checker {
 	const struct registry *registry;
 	uint64_t version; /* of the state machine that the cluster runs */
 	bool is_stored;   /* The unit was registered earlier, perhaps by an earlier release. */
+	bool is_strict;   /* The unit gets the defaults and the errors of FEATURE_SCRIPTS. */
 	const struct attachment *attachments;
 	size_t attachment_count;
 	size_t directory_files; /* that directories have added to `files` */
@@ -141,6 +142,8 @@ void check_signature(struct checker *checker, struct declared *declared);
 bool check_may_suggest(struct checker *checker);
 /* Reports an error if the cluster runs a state machine older than `version`, which introduced `what`. */
 void check_needs_version(struct checker *checker, uint64_t version, struct span span, const char *what);
+/* Reports a certain mistake: as an error in a new version, and as a warning in one that an earlier release has accepted. */
+struct diagnostic *check_mistake(struct checker *checker, struct span span, const char *message);
 /* The first `size` bytes of a span. */
 struct span check_head(struct span span, uint32_t size);
 

@@ -65,7 +65,9 @@ bool setting_command(const struct setting_context *context, const struct syntax_
 		                                               "a list of words, the program first");
 		if (value->kind == SYNTAX_VALUE_STRING)
 			diagnostics_hint(context->checker->diagnostics, diagnostic,
-			                 "there is no shell unless one is named: [\"sh\", \"-c\", %.*s]",
+			                 slice_is(key->text, "exec") && params
+			                         ? "for a shell, write script = %.*s"
+			                         : "there is no shell unless one is named: [\"sh\", \"-c\", %.*s]",
 			                 SLICE_ARGS(value->text));
 		return false;
 	}

@@ -1,4 +1,5 @@
 #include "workflow/check/check.h"
+#include "workflow/types/quantity.h"
 
 #include <inttypes.h>
 
@@ -103,12 +104,17 @@ static struct core *check_literal(struct checker *checker, const struct syntax_e
 	const struct syntax_value *literal = expr->literal;
 	const struct type *type = &check_type_unit;
 	struct slice json = literal->text;
+	uint64_t bytes = 0;
 	switch (literal->kind) {
 	case SYNTAX_VALUE_STRING:
 		type = &check_type_text;
 		break;
 	case SYNTAX_VALUE_NUMBER:
 		type = &check_type_number;
+		if (literal->is_size && !quantity_bytes(json, INT64_MAX, &bytes))
+			diagnostics_error(checker->diagnostics, expr->span, "this is not a valid size");
+		if (literal->is_size)
+			json = slice_of(check_format(checker, "%" PRIu64, bytes));
 		break;
 	case SYNTAX_VALUE_DURATION:
 		type = &check_type_duration;

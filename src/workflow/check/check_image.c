@@ -223,7 +223,7 @@ void job_check_image(const struct setting_context *context)
 		job_avoid_tag(context, job, image->name.size != 0 ? TAG_NO_IMAGES : TAG_NO_SANDBOX);
 	if (image->name.size == 0)
 		return;
-	if (settings_get(context, "exec") == NULL)
+	if (settings_get(context, "exec") == NULL && settings_get(context, "script") == NULL)
 		use_entry_point(context, job);
 	if (context->checker->version >= FEATURE_CONTAINERS && has_parts(context->checker, image->name))
 		job_avoid_nodes_before(context, FEATURE_CONTAINERS);

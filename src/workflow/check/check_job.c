@@ -268,7 +268,7 @@ static void check_together(const struct setting_context *context)
 	const struct syntax_setting *within = settings_get(context, "retries_within");
 	struct job_settings *job = context->definition->job;
 	if (settings_get(context, "exec") == NULL && settings_get(context, "workflow") == NULL &&
-	    settings_get(context, "image") == NULL) {
+	    settings_get(context, "image") == NULL && settings_get(context, "script") == NULL) {
 		struct diagnostic *diagnostic = diagnostics_error(context->checker->diagnostics,
 		                                                  context->declared->syntax->name.span,
 		                                                  "a job needs `exec`, the command to run");

@@ -1,5 +1,5 @@
 /* The order of the lines of a block. In `do`, each line waits for the one before it, which is the same as writing `after`
- * on each. In any other block the order means nothing, and this file warns about lines that were written as if it did. */
+ * on each. In any other block the order means nothing, and this file refuses lines that were written as if it did. */
 #include "workflow/check/check.h"
 
 /* A line of a concurrent block whose value is discarded. Whether it can fail or wait is known only when the workflows
@@ -36,10 +36,10 @@ static const struct syntax_expr *producer_of(const struct syntax_expr *expr)
 	}
 }
 
-static void warn_of_undo_on_each(struct checker *checker, const struct syntax_binding *line)
+static void refuse_undo_on_each(struct checker *checker, const struct syntax_binding *line)
 {
-	struct diagnostic *diagnostic = diagnostics_warning(
-		checker->diagnostics, line->undo->span,
+	struct diagnostic *diagnostic = check_mistake(
+		checker, line->undo->span,
 		"this undo is recorded only when the whole `each` has finished, so a failure or cancellation before "
 		"that undoes no item");
 	diagnostics_hint(checker->diagnostics, diagnostic,
@@ -53,7 +53,7 @@ void check_line_end(struct checker *checker, const struct syntax_block *block, c
 	if (checker->in_word || checker->version < FEATURE_SEQUENCES)
 		return;
 	if (line->undo != NULL && producer_of(line->value)->kind == SYNTAX_EXPR_EACH)
-		warn_of_undo_on_each(checker, line);
+		refuse_undo_on_each(checker, line);
 	if (block->sequential || line->pattern->kind != SYNTAX_PATTERN_ANY)
 		return;
 	struct idle_guard *guard = arena_alloc(&checker->arena, sizeof *guard);
@@ -91,8 +91,8 @@ void check_idle_guards(struct checker *checker)
 	for (const struct idle_guard *guard = checker->idle_guards; guard != NULL; guard = guard->next) {
 		if (!guard->calls_follow || !decides(guard))
 			continue;
-		struct diagnostic *diagnostic = diagnostics_warning(
-			checker->diagnostics, guard->span,
+		struct diagnostic *diagnostic = check_mistake(
+			checker, guard->span,
 			"this can fail or wait, but guards nothing: the calls below it start without waiting for it");
 		diagnostics_hint(
 			checker->diagnostics, diagnostic,

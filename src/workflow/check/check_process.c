@@ -1,6 +1,7 @@
 #include "workflow/check/check_settings.h"
 
 #include "lang/parser.h"
+#include "workflow/steps/outputs.h"
 #include "workflow/types/file_value.h"
 
 #define SETTING_CONCURRENCY_MAX 1000000u
@@ -10,7 +11,7 @@
 void check_settings_default(struct process_settings *settings)
 {
 	*settings = (struct process_settings){
-		.timeout = 3600 * 1000,
+		.timeout = PROCESS_TIMEOUT_DEFAULT,
 		.retries = 2,
 		.backoff = 1000,
 		.backoff_max = 60 * 1000,
@@ -22,12 +23,12 @@ static struct process_settings *settings_of(const struct setting_context *contex
 	return &context->definition->settings;
 }
 
-/* What runs it: `exec`, `pool` or `job`. */
+/* What runs it: `exec`, `script`, `pool` or `job`. */
 
 /* Another of them stands before this one: reported, and false. */
 static bool is_only_runner(const struct setting_context *context, const struct syntax_setting *setting)
 {
-	static const char *const runners[] = {"exec", "pool", "job"};
+	static const char *const runners[] = {"exec", "script", "pool", "job"};
 	const struct syntax_setting *first = setting;
 	for (size_t i = 0; i < sizeof runners / sizeof runners[0]; i++) {
 		const struct syntax_setting *other = settings_get(context, runners[i]);
@@ -47,21 +48,26 @@ static bool is_only_runner(const struct setting_context *context, const struct s
 static void forget_runner(struct process_settings *settings)
 {
 	settings->exec_count = settings->pool_count = 0;
+	settings->is_script = false;
 	settings->job = NULL;
 }
 
 static void apply_command(struct setting_context *context, const struct syntax_setting *setting)
 {
 	struct process_settings *settings = settings_of(context);
-	bool exec = slice_is(setting->key.text, "exec");
+	bool exec = !slice_is(setting->key.text, "pool");
 	struct command_word *words;
 	uint32_t count;
-	if (!is_only_runner(context, setting) ||
-	    !setting_command(context, &setting->key, setting->value, exec, &words, &count))
+	if (!is_only_runner(context, setting))
+		return;
+	if (slice_is(setting->key.text, "script")
+	            ? !setting_script(context, setting, &words, &count)
+	            : !setting_command(context, &setting->key, setting->value, exec, &words, &count))
 		return;
 	forget_runner(settings);
 	*(exec ? &settings->exec : &settings->pool) = words;
 	*(exec ? &settings->exec_count : &settings->pool_count) = count;
+	settings->is_script = slice_is(setting->key.text, "script");
 }
 
 static void apply_job(struct setting_context *context, const struct syntax_setting *setting)
@@ -182,13 +188,27 @@ static void check_stdin_and_prepare(const struct setting_context *context)
 	              "`exec` or `pool`");
 }
 
-/* How long, and how often. */
-
-static void apply_timeout(struct setting_context *context, const struct syntax_setting *setting)
+static void choose_defaults(const struct setting_context *context)
 {
-	(void)setting;
-	settings_of(context)->has_timeout = true;
+	const struct definition *process = context->definition;
+	struct process_settings *settings = settings_of(context);
+	struct buffer files = BUFFER_EMPTY;
+	settings->stdin_is_default = settings->prints_paths = false;
+	if (!context->checker->is_strict || settings->exec_count == 0 || process->result == NULL ||
+	    context->checker->diagnostics->error_count > 0)
+		return;
+	file_shape_of(process->result, &files);
+	enum stdout_form form = process_output_form(process);
+	bool gives_data = files.size != 0 || form == STDOUT_TEXT || form == STDOUT_LINES;
+	settings->prints_paths = files.size != 0 && settings->output == NULL;
+	settings->stdin_is_default = settings->stdin_form == STDIN_UNSET &&
+	                             (settings->is_script || (gives_data && outputs_name_every_param(process)));
+	if (settings->stdin_is_default)
+		settings->stdin_form = STDIN_NONE;
+	buffer_finish(&files);
 }
+
+/* How long, and how often. */
 
 static void apply_retries(struct setting_context *context, const struct syntax_setting *setting)
 {
@@ -348,14 +368,24 @@ static void refuse_limit_by(const struct setting_context *context)
 		                  "`limit_by` needs `concurrency` or `rate`; add one of them, or remove it");
 }
 
+static void refuse_limit(const struct setting_context *context, const char *name)
+{
+	struct checker *checker = context->checker;
+	const struct syntax_setting *setting = settings_get(context, name);
+	if (setting != NULL)
+		diagnostics_hint(checker->diagnostics,
+		                 check_mistake(checker, setting->key.span, check_format(checker, "`%s` does nothing here", name)),
+		                 "a job starts as soon as a node has the resources for it");
+}
+
 static void warn_of_idle(const struct setting_context *context)
 {
 	static const char *const names[] = {"files", "env", "stdout"};
 	const struct process_settings *settings = settings_of(context);
 	if (settings->job != NULL) {
 		warn(context, "fatal_exit_codes", "the job's own `retries` decide whether it runs again");
-		warn(context, "concurrency", "a job starts as soon as a node has the resources for it");
-		warn(context, "rate", "a job starts as soon as a node has the resources for it");
+		refuse_limit(context, "concurrency");
+		refuse_limit(context, "rate");
 		warn(context, "limit_by", "a job starts as soon as a node has the resources for it");
 	}
 	if (settings->job == NULL && settings->concurrency == 0 && settings->rate_count == 0)
@@ -418,6 +448,7 @@ static void give_warnings(const struct setting_context *context)
 
 const struct setting_rule process_rules[] = {
 	{.name = "exec", .apply = apply_command},
+	{.name = "script", .apply = apply_command, .since = FEATURE_SCRIPTS},
 	{.name = "pool", .apply = apply_command},
 	{.name = "job", .apply = apply_job},
 	{.name = "files", .apply = apply_files},
@@ -427,7 +458,7 @@ const struct setting_rule process_rules[] = {
 	{.name = "writable", .apply = setting_isolation, .since = FEATURE_ISOLATION},
 	{.name = "image", .apply = setting_image, .since = FEATURE_IMAGES},
 	{.name = "image_secret", .apply = setting_image_secret, .since = FEATURE_IMAGES},
-	{SCALAR_RULE(process_settings, timeout, DURATION, 1, DURATION_MAX_MS), .apply = apply_timeout},
+	{.name = "timeout", .apply = process_timeout},
 	{SCALAR_RULE(process_settings, start_timeout, DURATION, 0, DURATION_MAX_MS)},
 	{SCALAR_RULE(process_settings, heartbeat, DURATION, 0, DURATION_MAX_MS)},
 	{.name = "retries", .apply = apply_retries},
@@ -443,7 +474,7 @@ const struct setting_rule process_rules[] = {
 	{.name = "env", .apply = apply_env},
 	{.name = "secrets", .apply = process_secrets, .since = FEATURE_SECRETS},
 	{.name = "on", .apply = apply_on},
-	{SCALAR_RULE(process_settings, cpu, CORES, 0, JOB_CPU_MAX), .since = FEATURE_STEP_RESOURCES},
+	{.name = "cpu", .apply = process_cpu, .since = FEATURE_STEP_RESOURCES},
 	{.name = "memory", .apply = process_memory, .since = FEATURE_STEP_RESOURCES},
 	{SCALAR_RULE(process_settings, gpus, INTEGER, 0, RESOURCE_IDS_MAX), .since = FEATURE_STEP_RESOURCES},
 	{.name = "resources", .apply = process_resources, .since = FEATURE_STEP_RESOURCES},
@@ -468,6 +499,8 @@ void check_settings(struct checker *checker, struct declared *declared, const st
 		.rule_count = PROCESS_RULE_COUNT,
 		.found = found,
 	};
+	if (settings_of(&context)->stdin_is_default) /* A variant gets the default that suits its own settings. */
+		settings_of(&context)->stdin_form = STDIN_UNSET;
 	settings_find(&context, settings);
 	for (size_t i = 0; i < PROCESS_RULE_COUNT; i++)
 		if (found[i] != NULL)
@@ -482,5 +515,7 @@ void check_settings(struct checker *checker, struct declared *declared, const st
 	process_check_cache(&context);
 	process_check_output(&context);
 	check_stdin_and_prepare(&context);
+	settings_check_script(&context);
+	choose_defaults(&context);
 	give_warnings(&context);
 }

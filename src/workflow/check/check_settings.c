@@ -68,22 +68,23 @@ const struct syntax_setting *settings_get(const struct setting_context *context,
 	return context->found[index];
 }
 
-static void take_cores(const struct setting_context *context, const struct syntax_setting *setting,
-                       const struct setting_rule *rule, uint32_t *ret_thousandths)
+void setting_cores(const struct setting_context *context, const struct syntax_setting *setting, int64_t least,
+                   int64_t most, uint32_t *ret_thousandths)
 {
 	uint64_t thousandths;
 	if (setting->value->kind == SYNTAX_VALUE_NUMBER &&
-	    quantity_decimal(setting->value->text, 1000, (uint64_t)rule->most, true, &thousandths) &&
-	    thousandths >= (uint64_t)rule->least) {
+	    quantity_decimal(setting->value->text, 1000, (uint64_t)most, true, &thousandths) &&
+	    thousandths >= (uint64_t)least) {
 		*ret_thousandths = (uint32_t)thousandths;
 		return;
 	}
 	struct diagnostic *diagnostic = setting_refuse(
 		context, &setting->key, setting->value,
 		check_format(context->checker, "a number of CPUs from %g to %g, with at most three decimals",
-		             (double)rule->least / 1000, (double)rule->most / 1000));
-	if (rule->least == 0)
-		diagnostics_hint(context->checker->diagnostics, diagnostic, "for half a CPU: %s = 0.5", rule->name);
+		             (double)least / 1000, (double)most / 1000));
+	if (least == 0)
+		diagnostics_hint(context->checker->diagnostics, diagnostic, "for half a CPU: %.*s = 0.5",
+		                 SLICE_ARGS(setting->key.text));
 }
 
 int64_t setting_scalar(const struct setting_rule *rule, const void *settings)
@@ -106,7 +107,7 @@ void settings_apply(struct setting_context *context, size_t index)
 	else if (rule->kind == SETTING_INTEGER)
 		setting_integer(context, &setting->key, setting->value, (uint32_t)rule->least, (uint32_t)rule->most, member);
 	else if (rule->kind == SETTING_CORES)
-		take_cores(context, setting, rule, member);
+		setting_cores(context, setting, rule->least, rule->most, member);
 	else if (rule->kind == SETTING_SIZE)
 		setting_bytes(context, setting, rule->zero, member);
 	else if (rule->kind == SETTING_DURATION)

@@ -41,6 +41,9 @@ void settings_find(struct setting_context *context, const struct syntax_settings
 const struct syntax_setting *settings_get(const struct setting_context *context, const char *name);
 /* Applies the one that was found for this rule; refuses it if the cluster's version is too old. */
 void settings_apply(struct setting_context *context, size_t index);
+/* Takes a number of CPUs from `least` to `most` thousandths. */
+void setting_cores(const struct setting_context *context, const struct syntax_setting *setting, int64_t least,
+                   int64_t most, uint32_t *ret_thousandths);
 /* `backoff_max` is not shorter than `backoff`: an error when it was set, else it follows. */
 void settings_order_backoff(const struct setting_context *context, msec backoff, msec *backoff_max);
 
@@ -81,6 +84,11 @@ void setting_env(const struct setting_context *context, const struct syntax_sett
 /* A pool outlives its calls, so its environment cannot depend on their arguments. */
 void settings_check_pool_env(const struct setting_context *context);
 
+/* check_script.c */
+bool setting_script(const struct setting_context *context, const struct syntax_setting *setting,
+                    struct command_word **ret_words, uint32_t *ret_count);
+void settings_check_script(const struct setting_context *context); /* after `env` and `secrets` */
+
 /* check_isolation.c */
 struct isolation_settings *settings_isolation(const struct setting_context *context); /* of the process or job */
 void process_check_isolation(const struct setting_context *context); /* after all settings */
@@ -109,6 +117,8 @@ void process_check_secrets(const struct setting_context *context);
 void process_check_heartbeat(const struct setting_context *context); /* after all settings */
 
 /* process_resources.c */
+void process_cpu(struct setting_context *context, const struct syntax_setting *setting);
+void process_timeout(struct setting_context *context, const struct syntax_setting *setting);
 void process_memory(struct setting_context *context, const struct syntax_setting *setting);
 void process_resources(struct setting_context *context, const struct syntax_setting *setting);
 void process_check_resources(const struct setting_context *context); /* after all settings */

@@ -140,6 +140,7 @@ static struct overrides *check_overrides(struct checker *checker, const struct d
 		settings_order_backoff(&context, changed.settings.backoff, &changed.settings.backoff_max);
 	settings_check_pool_env(&context);
 	process_check_secrets(&context);
+	settings_check_script(&context);
 	process_check_heartbeat(&context);
 	process_check_resources(&context);
 	overrides->process = process->name;

@@ -1,6 +1,7 @@
 /* Checks the settings of a job with `type = worker`. Such a job is a service whose versions, the builds, run side by side
  * and are scaled by their backlog (coordinator/state/jobs/job_builds.h). */
 #include "workflow/check/check_settings.h"
+#include "workflow/steps/script.h"
 
 #include "records/name_patterns.h"
 
@@ -79,10 +80,15 @@ void setting_prepare(const struct setting_context *context, const struct syntax_
                      struct slice *ret_command)
 {
 	static const char expected[] = "a shell command in quotes, such as \"npm ci\"";
-	if (setting_text(context, &setting->key, setting->value, expected, ret_command) &&
-	    (ret_command->size == 0 || ret_command->size > PREPARE_SIZE_MAX))
+	if (!setting_text(context, &setting->key, setting->value, expected, ret_command))
+		return;
+	if (setting->value->span.size >= 6 && memcmp(span_text(setting->value->span).data, "\"\"\"", 3) == 0)
+		check_needs_version(context->checker, FEATURE_SCRIPTS, setting->key.span, "`prepare` with lines");
+	if (ret_command->size == 0 || ret_command->size > PREPARE_SIZE_MAX)
 		diagnostics_error(context->checker->diagnostics, setting->value->span,
 		                  "`prepare` must have 1 to %u bytes", PREPARE_SIZE_MAX);
+	else if (context->checker->is_strict)
+		*ret_command = script_strict_prepare(*ret_command, &context->checker->unit->arena);
 }
 
 void job_worker_prepare(struct setting_context *context, const struct syntax_setting *setting)
@@ -140,7 +146,7 @@ void job_check_worker(const struct setting_context *context)
 	if (job->placement == JOB_PINNED || job->placement == JOB_RANDOM)
 		refuse(context, "placement",
 		       "this placement, because its number of tasks changes; use `nodes` or `on`");
-	if (settings_get(context, "exec") == NULL)
+	if (settings_get(context, "exec") == NULL && settings_get(context, "script") == NULL)
 		refuse(context, "prepare",
 		       "`prepare` without `exec`, because the image's own command does not start in the prepared "
 		       "directory");

@@ -1,6 +1,63 @@
-/* Checks the settings with which a process asks the scheduler for resources (workflow/jobs/step_job.h). */
+/* Checks the settings with which a process asks the scheduler for resources (workflow/jobs/step_job.h), and `timeout`. */
 #include "workflow/check/check_settings.h"
 #include "workflow/jobs/step_job.h"
+
+static bool is_expression(const struct syntax_value *value)
+{
+	return value->kind == SYNTAX_VALUE_EXPR || value->kind == SYNTAX_VALUE_LOWER;
+}
+
+/* Compiles the value as an expression of the parameters, which `attempt` follows. Returns NULL after an error. */
+static const struct definition *take_expression(const struct setting_context *context,
+                                                const struct syntax_setting *setting, const struct type *type)
+{
+	struct checker *checker = context->checker;
+	const struct syntax_value *value = setting->value;
+	const struct syntax_expr name = {.kind = SYNTAX_EXPR_NAME, .span = value->span, .name = value->text};
+	struct definition owner = *context->definition;
+	check_needs_version(checker, FEATURE_SCRIPTS, value->span, "an expression in this setting");
+	owner.params = arena_alloc(&checker->unit->arena, (owner.param_count + 1) * sizeof *owner.params);
+	for (uint32_t i = 0; i < owner.param_count; i++) {
+		owner.params[i] = context->definition->params[i];
+		if (slice_is(owner.params[i].name, "attempt"))
+			diagnostics_error(
+				checker->diagnostics, value->span,
+				"in this expression `attempt` is the number of the attempt; rename the parameter");
+	}
+	owner.params[owner.param_count++] = (struct param){.name = SLICE("attempt"), .type = &check_type_number};
+	const struct definition *expression = check_pure_expression(
+		checker, &owner, value->kind == SYNTAX_VALUE_EXPR ? value->expr : &name);
+	if (expression == NULL || expression->result->kind == type->kind)
+		return expression;
+	setting_refuse(context, &setting->key, value,
+	               check_format(checker, "an expression of type %s, and this is %s", check_show(checker, type),
+	                            check_show(checker, expression->result)));
+	return NULL;
+}
+
+void process_cpu(struct setting_context *context, const struct syntax_setting *setting)
+{
+	struct process_settings *settings = &context->definition->settings;
+	settings->cpu = 0;
+	settings->cpu_expression = NULL;
+	if (is_expression(setting->value))
+		settings->cpu_expression = take_expression(context, setting, &check_type_number);
+	else
+		setting_cores(context, setting, 0, JOB_CPU_MAX, &settings->cpu);
+}
+
+/* With an expression, `timeout` is the time for which the leader waits for news from the step's node. */
+void process_timeout(struct setting_context *context, const struct syntax_setting *setting)
+{
+	struct process_settings *settings = &context->definition->settings;
+	settings->has_timeout = true;
+	settings->timeout = PROCESS_TIMEOUT_DEFAULT;
+	settings->timeout_expression = NULL;
+	if (is_expression(setting->value))
+		settings->timeout_expression = take_expression(context, setting, &check_type_duration);
+	else
+		setting_duration(context, &setting->key, setting->value, 1, DURATION_MAX_MS, &settings->timeout);
+}
 
 void process_memory(struct setting_context *context, const struct syntax_setting *setting)
 {
@@ -8,12 +65,16 @@ void process_memory(struct setting_context *context, const struct syntax_setting
 	const struct syntax_value *value = setting->value;
 	bool is_list = value->kind == SYNTAX_VALUE_LIST;
 	uint32_t count = is_list ? value->item_count : 1;
+	settings->memory_count = 0;
+	settings->memory_expression = is_expression(value) ? take_expression(context, setting, &check_type_number)
+	                                                   : NULL;
+	if (is_expression(value))
+		return;
 	if (count == 0)
 		setting_refuse(context, &setting->key, value, "a size, or a list with a size for each attempt");
 	if (count == 0 || !setting_fits(context, &setting->key, value, count, PROCESS_MEMORY_ENTRIES_MAX))
 		return;
 	settings->memory = arena_alloc(&context->checker->unit->arena, count * sizeof *settings->memory);
-	settings->memory_count = 0;
 	for (uint32_t i = 0; i < count; i++) {
 		struct syntax_setting entry = *setting;
 		entry.value = is_list ? value->items[i] : entry.value;
@@ -58,6 +119,9 @@ void process_check_resources(const struct setting_context *context)
 	static const char *const names[] = {"rate", "cpu", "memory", "gpus", "resources", NULL};
 	const struct process_settings *settings = &context->definition->settings;
 	struct diagnostics *diagnostics = context->checker->diagnostics;
+	if (settings->timeout_expression != NULL && settings->exec_count == 0 && diagnostics->error_count == 0)
+		diagnostics_error(diagnostics, place_of(context, (const char *const[]){"timeout", NULL}),
+		                  "`timeout` can be an expression only with `exec` or `script`; give a duration");
 	if (!process_asks_for_resources(settings) || diagnostics->error_count > 0)
 		return;
 	if (settings->exec_count == 0) {

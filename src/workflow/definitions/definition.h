@@ -25,6 +25,7 @@ struct command_word {
 	struct slice literal;
 	int param; /* −1: literal; else the index of the parameter. A Text goes as its characters, all else as JSON */
 	const struct definition *expression; /* if param is COMMAND_WORD_EXPRESSION: a workflow that makes no calls */
+	bool fills_variables; /* The parameter gives the words that the prelude of a script reads (steps/script.h). */
 };
 
 /* `...e`, which gives a word for each item of a list. The literal of an expression is its source. */
@@ -61,12 +62,14 @@ struct process_variable {
 };
 
 #define PROCESS_MEMORY_ENTRIES_MAX 16U
+#define PROCESS_TIMEOUT_DEFAULT ((msec)3600 * 1000)
 #define CACHE_NEVER (-1) /* `cache = false` */
 
 /* Settings of an atomic process, defaults filled in. */
 struct process_settings {
 	struct command_word *exec; /* count 0: not given */
 	uint32_t exec_count;
+	bool is_script;            /* `exec` was made from `script`. */
 	struct command_word *pool; /* literals only */
 	uint32_t pool_count;
 	const struct definition *job; /* a batch job; NULL: not given */
@@ -80,6 +83,7 @@ struct process_settings {
 	struct isolation_settings isolation;
 	enum stdout_form stdout_form;
 	msec timeout;       /* of an attempt, from its start; default 1 h */
+	const struct definition *timeout_expression; /* If this is not NULL, see workflow/steps/demand.h. */
 	bool has_timeout;   /* it is not the default */
 	msec start_timeout; /* from ready to started; 0: none */
 	msec heartbeat;     /* longest silence while running; 0: none */
@@ -96,19 +100,30 @@ struct process_settings {
 	const struct output_rule *output; /* workflow/steps/outputs.h; NULL: the program names the files of its result */
 	bool stdout_to_file;              /* `stdout = file` */
 	uint32_t cpu;                 /* thousandths of a CPU */
+	const struct definition *cpu_expression;
+	const struct definition *memory_expression;
 	uint64_t *memory;             /* bytes for the first attempt, the second, …; the last entry repeats */
 	uint32_t memory_count;
 	uint32_t gpus;
 	struct resource_request resources; /* without `gpus`, because `with` replaces each by itself */
 	msec cache;                        /* how long a result is reused; 0: not set; or CACHE_NEVER */
 	enum stdin_form stdin_form;
+	bool stdin_is_default;          /* STDIN_NONE was chosen because the process does not set `stdin`. */
+	bool prints_paths;              /* Any file may be an output. Versions from before FEATURE_SCRIPTS lack this. */
 	struct command_word stdin_file; /* With STDIN_FILE, this word gives the path of the file. */
 	struct slice prepare;           /* This shell command creates the step's environment. It may be empty. */
 };
 
 static inline bool process_asks_for_resources(const struct process_settings *settings)
 {
-	return settings->cpu != 0 || settings->memory_count != 0 || settings->gpus != 0 || settings->resources.count != 0;
+	return settings->cpu != 0 || settings->memory_count != 0 || settings->gpus != 0 || settings->resources.count != 0 ||
+	       settings->cpu_expression != NULL || settings->memory_expression != NULL;
+}
+
+static inline bool process_computes_demand(const struct process_settings *settings)
+{
+	return settings->cpu_expression != NULL || settings->memory_expression != NULL ||
+	       settings->timeout_expression != NULL;
 }
 
 /* Whether each attempt runs as a job of one task (workflow/jobs/step_job.h). */
@@ -117,10 +132,13 @@ static inline bool process_is_scheduled(const struct process_settings *settings)
 	return process_asks_for_resources(settings) && settings->exec_count != 0;
 }
 
-/* The entry of `memory` for the attempt with this number, which starts at 1. */
+/* The entry of `memory` for the attempt with this number, which starts at 1. Attempts with different results wait in
+ * different queues, so with an expression each of the first attempts counts as an entry. */
 static inline uint32_t process_memory_index(const struct process_settings *settings, uint32_t attempt)
 {
-	uint32_t entries = attempt < settings->memory_count ? attempt : settings->memory_count;
+	bool is_computed = settings->memory_expression != NULL;
+	uint32_t count = is_computed ? PROCESS_MEMORY_ENTRIES_MAX : settings->memory_count;
+	uint32_t entries = attempt < count ? attempt : count;
 	return entries > 0 ? entries - 1 : 0;
 }
 

@@ -12,7 +12,7 @@ static void add_slice(struct buffer *content, struct slice slice)
 	buffer_append_slice(content, slice);
 }
 
-static uint64_t own_hash(const struct declared *declared)
+static uint64_t own_hash(const struct checker *checker, const struct declared *declared)
 {
 	const struct definition *definition = declared->definition;
 	bool job = definition->kind == DEFINITION_JOB;
@@ -30,6 +30,11 @@ static uint64_t own_hash(const struct declared *declared)
 		add_slice(&content, definition_image(definition)->pin);
 	for (uint32_t i = 0; job && i < definition->job->templates.count; i++)
 		add_slice(&content, definition->job->templates.all[i].hash);
+	/* Before FEATURE_SCRIPTS the same tokens meant something else, so they must give a new version. */
+	if (definition->settings.stdin_is_default || definition->settings.prints_paths)
+		add_slice(&content, SLICE("defaults"));
+	if (checker->is_strict && definition->settings.prepare.size != 0)
+		add_slice(&content, SLICE("pipefail"));
 	uint64_t hash = XXH3_64bits(content.data, content.size);
 	buffer_finish(&content);
 	return hash;
@@ -75,7 +80,7 @@ void fingerprint_component(struct checker *checker, const struct components *com
 	struct buffer content = BUFFER_EMPTY;
 	for (uint32_t i = 0; i < count; i++) {
 		members[i] = &checker->declared[components->members[first + i]];
-		members[i]->own_hash = own_hash(members[i]);
+		members[i]->own_hash = own_hash(checker, members[i]);
 	}
 	/* The order of declaration does not count. */
 	qsort(members, count, sizeof *members, compare_names);

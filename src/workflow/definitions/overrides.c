@@ -6,6 +6,7 @@
 #include <stddef.h>
 
 /* The members from `first` to `last` of struct process_settings. */
+/* NOLINTBEGIN(bugprone-sizeof-expression): a member may be a pointer */
 #define MEMBERS(first, last)                      \
 	offsetof(struct process_settings, first), \
 		offsetof(struct process_settings, last) + sizeof((struct process_settings *)NULL)->last
@@ -24,11 +25,12 @@ static const struct {
 	{"env", MEMBERS(env, env_count)},
 	{"on", MEMBERS(on, on_count)},
 	{"jitter", MEMBERS(jitter, jitter)},
-	{"cpu", MEMBERS(cpu, cpu)},
-	{"memory", MEMBERS(memory, memory_count)},
+	{"cpu", MEMBERS(cpu, cpu_expression)},
+	{"memory", MEMBERS(memory_expression, memory_count)},
 	{"gpus", MEMBERS(gpus, gpus)},
 	{"resources", MEMBERS(resources, resources)},
 };
+/* NOLINTEND(bugprone-sizeof-expression) */
 
 #define REPLACEABLE_COUNT (sizeof replaceable / sizeof replaceable[0])
 

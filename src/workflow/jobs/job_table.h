@@ -131,7 +131,8 @@
 	SCALAR(requeue, BOOLEAN, 0, 1, true, FEATURE_PEOPLE, BATCH_JOBS("its tasks always start again"), \
 	       .apply = job_requeue, .flags = NOT_FOR_RUN | FOR_PEOPLE) \
 	OTHER(trusted, setting_trusted, FEATURE_DEFAULT_ISOLATION, ANY_JOB, .flags = YAML_SCALARS) \
-	OTHER(access, job_access, FEATURE_DEFAULT_ISOLATION, ANY_JOB, .flags = YAML_WORDS)
+	OTHER(access, job_access, FEATURE_DEFAULT_ISOLATION, ANY_JOB, .flags = YAML_WORDS) \
+	OTHER(script, job_script, FEATURE_SCRIPTS, ANY_JOB)
 
 #define SETTING_SKIP(...)
 

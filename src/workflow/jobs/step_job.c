@@ -36,7 +36,8 @@ struct resource_request step_job_resources(const struct process_settings *proces
 	return request;
 }
 
-const struct definition *step_job_derive(const struct definition *process, uint32_t memory_index, struct arena *arena)
+const struct definition *step_job_derive(const struct definition *process, const struct step_demand *demand,
+                                         struct arena *arena)
 {
 	const struct process_settings *settings = &process->settings;
 	struct job_settings *job = arena_alloc(arena, sizeof *job);
@@ -44,9 +45,9 @@ const struct definition *step_job_derive(const struct definition *process, uint3
 	job_set_defaults(job);
 	job->retries = 0;
 	job->stop_grace = STOP_GRACE_MS;
-	job->timeout = settings->timeout; /* The node enforces it, as it does for other steps. */
-	job->cpu = settings->cpu;
-	job->memory = settings->memory_count != 0 ? settings->memory[memory_index] : 0;
+	job->timeout = demand->timeout; /* The node enforces it, as it does for other steps. */
+	job->cpu = demand->cpu;
+	job->memory = demand->memory;
 	job->resources = step_job_resources(settings, arena);
 	job->exec = settings->exec;
 	job->exec_count = settings->exec_count;

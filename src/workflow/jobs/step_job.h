@@ -6,12 +6,14 @@
 
 #include "base/arena.h"
 #include "workflow/jobs/job.h"
+#include "workflow/steps/demand.h"
 
 #define STEP_JOB_TYPE "step" /* in the table job */
 
 /* `gpus` and `resources` together. */
 struct resource_request step_job_resources(const struct process_settings *process, struct arena *arena);
-/* `memory_index` is a result of process_memory_index. The definition borrows from the process. */
-const struct definition *step_job_derive(const struct definition *process, uint32_t memory_index, struct arena *arena);
+/* The definition borrows from the process. */
+const struct definition *step_job_derive(const struct definition *process, const struct step_demand *demand,
+                                         struct arena *arena);
 
 #endif

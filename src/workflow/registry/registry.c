@@ -69,6 +69,7 @@ struct registry {
 	struct unit *to_free; /* the rest of their units, until registry_free_released */
 	uint32_t since;
 	bool is_loading; /* in registry_load_unit */
+	bool is_local;   /* This is set in registry_register_at, whose units no catalog keeps. */
 };
 
 int registry_create(struct registry **ret_registry)
@@ -161,7 +162,8 @@ const struct definition *registry_step_job(const struct registry *registry, cons
 	if (job == NULL) {
 		job = arena_alloc(&named->step_job_arena, sizeof *job);
 		*job = (struct step_job){.key = {key[0], key[1]}};
-		job->definition = step_job_derive(process, key[1], &named->step_job_arena);
+		const struct step_demand demand = step_demand_constant(&process->settings, attempt);
+		job->definition = step_job_derive(process, &demand, &named->step_job_arena);
 		HASH_ADD(hh, named->step_jobs, key, sizeof key, job);
 	}
 	return job->definition;
@@ -442,6 +444,8 @@ static int check_unit(struct registry *registry, uint64_t version, struct unit *
 		unit->since = FEATURE_DEFAULT_ISOLATION;
 	checker.version = version;
 	checker.is_stored = registry->is_loading;
+	/* A stored unit is loaded at the newest version, so only its registrar tells that an earlier release took it. */
+	checker.is_strict = version >= FEATURE_SCRIPTS && (unit->registrar != REGISTRAR_UNRECORDED || registry->is_local);
 	checker.attachments = attachments;
 	checker.attachment_count = attachment_count;
 	checker.plain_files = *plain_files;
@@ -554,8 +558,11 @@ int registry_register_at(struct registry *registry, uint64_t version, const stru
                          const struct attachment *attachments, size_t attachment_count, bool dry_run,
                          struct registration *ret_registration, struct buffer *diagnostics, struct error *error)
 {
-	return registry_register_as(registry, version, false, REGISTRAR_UNRECORDED, files, file_count, attachments,
-	                            attachment_count, dry_run, ret_registration, diagnostics, error);
+	registry->is_local = true;
+	int result = registry_register_as(registry, version, false, REGISTRAR_UNRECORDED, files, file_count, attachments,
+	                                  attachment_count, dry_run, ret_registration, diagnostics, error);
+	registry->is_local = false;
+	return result;
 }
 
 int registry_load_unit(struct registry *registry, uint64_t version, enum registrar registrar,

@@ -2,9 +2,13 @@
 
 #include "base/buffer.h"
 #include "base/json.h"
+#include "base/json_reader.h"
+#include "workflow/steps/script.h"
 #include "workflow/types/file_value.h"
 #include "workflow/types/normal_text.h"
 #include "workflow/engine/instance.h"
+
+#include <stdio.h>
 
 #define WORD_VALUE_SIZE_MAX (8u << 20) /* the largest value_max: a node does not know the setting */
 
@@ -28,15 +32,15 @@ static const char *word_of(const struct type *type, struct slice value, enum wor
 	return word;
 }
 
-static int evaluate(const struct command_word *word, struct slice args, enum word_form form, struct arena *arena,
-                    struct slice *ret_value, struct error *error)
+int command_evaluate(const struct definition *expression, struct slice args, enum word_form form, struct arena *arena,
+                     struct slice *ret_value, struct error *error)
 {
 	const struct instance_limits limits = {.value_size = WORD_VALUE_SIZE_MAX, .text_keeps_layout = form == WORDS_AS_WRITTEN};
 	struct buffer reason = BUFFER_EMPTY;
 	struct instance *instance;
 	struct instance_step step;
 	struct text *held = text_create(args);
-	instance_create(word->expression, held, &limits, &instance, &step);
+	instance_create(expression, held, &limits, &instance, &step);
 	text_release(held);
 	if (step.state == INSTANCE_COMPLETED) {
 		held = instance_result(instance);
@@ -45,11 +49,20 @@ static int evaluate(const struct command_word *word, struct slice args, enum wor
 	} else {
 		if (!instance_failure_message(instance, &reason))
 			buffer_append_string(&reason, "it exceeds the limits on reductions or memory");
-		error_set(error, ERR_INVALID, "cannot evaluate a word of the command: %s", buffer_string(&reason));
+		error_set(error, ERR_INVALID, "%s", buffer_string(&reason));
 	}
 	buffer_finish(&reason);
 	instance_destroy(instance);
 	return step.state == INSTANCE_COMPLETED ? 0 : ERR_INVALID;
+}
+
+static int evaluate(const struct command_word *word, struct slice args, enum word_form form, struct arena *arena,
+                    struct slice *ret_value, struct error *error)
+{
+	int code = command_evaluate(word->expression, args, form, arena, ret_value, error);
+	if (code != 0 && error != NULL)
+		error_prefix(error, "cannot evaluate a word of the command");
+	return code;
 }
 
 /* `args` is arranged. */
@@ -114,6 +127,34 @@ static void spread(const struct type *type, struct slice value, enum word_form f
 			add_word(words, word_of(type->parts[0], item, form, arena));
 }
 
+struct script_words {
+	enum word_form form;
+	struct arena *arena;
+	struct buffer *words;
+};
+
+/* Unlike a spread, an array keeps its null items, so that its indexes are those of the list. */
+static void add_variable(void *context, const struct script_variable *variable)
+{
+	const struct script_words *out = context;
+	bool is_list = variable->type->kind == TYPE_LIST;
+	size_t count = 1;
+	char digits[24];
+	if (variable->is_counted) {
+		count = json_kind(variable->value) == JSON_NULL ? 0 : is_list ? json_count(variable->value) : 1;
+		snprintf(digits, sizeof digits, "%zu", count);
+		add_word(out->words, arena_string(out->arena, slice_of(digits)));
+	}
+	if (count != 0 && !is_list)
+		add_word(out->words, word_of(variable->type, variable->value, out->form, out->arena));
+	if (count == 0 || !is_list)
+		return;
+	JSON_EACH (item, variable->value) {
+		bool is_null = json_kind(item) == JSON_NULL;
+		add_word(out->words, is_null ? "" : word_of(variable->type->parts[0], item, out->form, out->arena));
+	}
+}
+
 int command_words(const struct definition *definition, const struct command_word *exec, uint32_t count, struct slice args,
                   enum word_form form, struct arena *arena, const char *const **ret_words, struct error *error)
 {
@@ -124,7 +165,11 @@ int command_words(const struct definition *definition, const struct command_word
 		const char *word = NULL;
 		struct slice list;
 		bool spreads = command_word_spreads(&exec[i]);
-		if (!spreads && (result = one_word(definition, &exec[i], args, form, arena, &word, error)) == 0)
+		if (exec[i].fills_variables) {
+			const struct param *param = &definition->params[exec[i].param];
+			script_each_variable(param, json_get(args, arena_string(arena, param->name)), add_variable,
+			                     &(struct script_words){form, arena, &words});
+		} else if (!spreads && (result = one_word(definition, &exec[i], args, form, arena, &word, error)) == 0)
 			add_word(&words, word);
 		else if (spreads && (result = evaluate(&exec[i], args, form, arena, &list, error)) == 0)
 			spread(exec[i].expression->result, list, form, arena, &words);

@@ -8,6 +8,9 @@
 
 #define COMMAND_SPREAD_MAX 50000u /* words that the lists of one command add */
 
+/* Evaluates a compiled expression to JSON in the arena. ERR_INVALID has the cause of its failure. */
+int command_evaluate(const struct definition *expression, struct slice args, enum word_form form, struct arena *arena,
+                     struct slice *ret_value, struct error *error);
 /* Evaluates one word for the arguments `args`, a JSON object with all parameters in their order. The result is in the
  * arena. ERR_INVALID: a parameter has no value, or an expression fails. */
 int command_word(const struct definition *definition, const struct command_word *word, struct slice args,

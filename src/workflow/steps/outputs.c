@@ -100,12 +100,22 @@ static bool word_names(const struct command_word *word, uint32_t param)
 	       (word->expression != NULL ? word->expression->used_params[param] : word->param == (int)param);
 }
 
-static bool command_names_every_param(const struct definition *process)
+static bool rule_names(const struct output_rule *rule, uint32_t param)
+{
+	bool named = false;
+	for (uint32_t i = 0; i < rule->word_count; i++)
+		named |= word_names(&rule->words[i], param);
+	for (uint32_t i = 0; i < rule->part_count; i++)
+		named |= rule_names(&rule->parts[i], param);
+	return named;
+}
+
+bool outputs_name_every_param(const struct definition *process)
 {
 	const struct process_settings *settings = &process->settings;
 	bool named = true;
 	for (uint32_t param = 0; param < process->param_count && named; param++) {
-		named = false;
+		named = settings->output != NULL && rule_names(settings->output, param);
 		for (uint32_t i = 0; i < settings->exec_count; i++)
 			named |= word_names(&settings->exec[i], param);
 		for (uint32_t i = 0; i < settings->env_count; i++)
@@ -118,11 +128,8 @@ int outputs_evaluate(const struct definition *process, struct slice args, enum w
                      struct slice *ret_json, struct error *error)
 {
 	const struct process_settings *settings = &process->settings;
-	bool stdin_is_redundant = settings->stdin_form == STDIN_UNSET && command_names_every_param(process);
 	if (settings->output == NULL) {
-		enum stdout_form printed = settings->result_path.size == 0 ? process_output_form(process) : STDOUT_NONE;
-		bool prints_text = printed == STDOUT_TEXT || printed == STDOUT_LINES;
-		*ret_json = slice_of(stdin_is_redundant && prints_text ? OUTPUTS_ONLY_STDIN : "");
+		*ret_json = slice_of(settings->prints_paths ? "{\"prints_paths\":true}" : "");
 		return 0;
 	}
 	struct buffer out = BUFFER_EMPTY;
@@ -131,8 +138,6 @@ int outputs_evaluate(const struct definition *process, struct slice args, enum w
 	int code = write_rule(&evaluation, "result", settings->output);
 	if (code == 0 && settings->stdout_to_file) /* The compiler has checked that there is only one path. */
 		json_write_slice(&evaluation.json, "stdout", evaluation.last_path);
-	if (stdin_is_redundant)
-		json_write_bool(&evaluation.json, "stdin_is_redundant", true);
 	json_begin_array(&evaluation.json, "attached");
 	for (uint32_t i = 0; i < settings->file_count; i++)
 		json_write_slice(&evaluation.json, NULL, settings->files[i].path);

@@ -1,18 +1,15 @@
 /* The setting `output`, which says where a step leaves the files of its result. The compiler turns it into rules. For a
  * call they are evaluated to JSON, so that a node needs neither types nor arguments to find the files:
  *
- *	{"result": RULE, "stdout": PATH, "stdin_is_redundant": true, "attached": [PATH]}
+ *	{"result": RULE, "stdout": PATH, "attached": [PATH]}
  *
  * A RULE is {"members": {NAME: RULE}}, {"items": [RULE]}, or {"path" or "pattern", "directory", "optional"}. "stdout" is
- * present with `stdout = file`. "stdin_is_redundant" is present if the process has no `stdin`, and its command has
- * every argument. executor/calls/output_files.h looks for the files. */
+ * present with `stdout = file`. A process that prints the paths of its files has only {"prints_paths": true}.
+ * executor/calls/output_files.h looks for the files. */
 #ifndef CLUSTERD_WORKFLOW_OUTPUTS_H
 #define CLUSTERD_WORKFLOW_OUTPUTS_H
 
 #include "workflow/definitions/definition.h"
-
-/* This is the whole JSON of a process without `output` that is watched, because it prints its result as text. */
-#define OUTPUTS_ONLY_STDIN "{\"stdin_is_redundant\":true}"
 
 enum output_kind { OUTPUT_PATH, OUTPUT_PATTERN, OUTPUT_MEMBERS, OUTPUT_ITEMS };
 
@@ -31,8 +28,9 @@ struct output_rule {
 struct slice outputs_normal_path(struct slice path);
 /* Whether a normal path is one of the directories of a step's inputs, or lies in one. */
 bool outputs_path_is_input(struct slice path);
-/* The JSON is in the arena, and empty or OUTPUTS_ONLY_STDIN for a process without `output`. ERR_INVALID: the arguments
- * give no valid path. */
+/* Whether `exec`, `env` and `output` together name each parameter, or a member of it. */
+bool outputs_name_every_param(const struct definition *process);
+/* The JSON is in the arena, and may be empty. ERR_INVALID: the arguments give no valid path. */
 int outputs_evaluate(const struct definition *process, struct slice args, enum word_form form, struct arena *arena,
                      struct slice *ret_json, struct error *error);
 

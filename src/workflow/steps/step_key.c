@@ -23,6 +23,7 @@
 
 /* clang-format off */
 static const char *const own_parts[] = {
+	"script",
 	"exec", "pool", "job", "command", "parameters", "env", "files", "program", "image", "secrets", "prepare", NULL};
 static const char *const in_settings[] = {
 	"stdout", "result", "on", "nodes", "datacenter", "count", "group", "workers", "max_failures", "user", "sandbox",

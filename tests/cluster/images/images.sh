@@ -91,6 +91,15 @@ for time in first second; do
 		'/bin","/.clusterd-build/env/bin/printf"]'
 done
 
+cat >writer.flow <<'END'
+process P() -> Text {
+  image = "oci-archive:locking.tar"  exec = ["sh", "-c", "setsid sh -c 'sleep 0.5; echo whole' &"]  stdout = text  retries = 0
+}
+process Q = P { exec = ["sh", "-c", "setsid sh -c 'sleep 0.5; echo whole' >out &"]  result = "out"  cpu = 0.1 }
+workflow Main() -> [Text] { [P(), Q()] }
+END
+same "a step in an image waits for its writers" "$(ctl run writer.flow 2>writer.err)" '["whole","whole"]'
+
 has "command needs an image" "$(task 'command = ["true"]')" '`command` needs `image`'
 has "an image needs its sandbox" "$(task "$app sandbox = false")" 'needs `sandbox = true`'
 has "a port needs a number" "$(task "$app ports = {a: {too: 80}}")" 'but no `too`'

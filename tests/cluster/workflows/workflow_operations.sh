@@ -154,7 +154,7 @@ has "says so on a terminal" "$(on_terminal job dispatch greet Ann --key greeting
 has "as does a workflow's" "$(on_terminal workflow start Echo '{"b":2,"a":1}' --key "$key")" 'no new workflow was started'
 has "a job's key with other arguments" "$(ctl job dispatch greet Bob --key greeting 2>&1)" 'with different arguments'
 echo 'process Limited() -> Number { job = stamp  concurrency = 1 }' >limited.flow
-has "a limit that cannot apply" "$(ctl process register limited.flow 2>&1)" 'does nothing here'
+has "a limit that cannot apply" "$(ctl process register limited.flow 2>&1)" "error: \`concurrency\` does nothing here"
 
 ctl workflow metrics "$bulk" --format csv >metrics.csv
 same "metrics has the workflow and its calls" "$(sqlite3 :memory: '.import --csv metrics.csv m' \

@@ -13,7 +13,8 @@
 static void print_tokens(struct slice text, struct diagnostics *diagnostics, struct buffer *out)
 {
 	static const char *const kinds[] = {
-		"END",  "BAD",  "UPPER", "LOWER", "STRING", "SIZE", "NUMBER", "DURATION", "FORMAT", "case", "each",  "in",   "race",
+		"END",  "BAD",  "UPPER", "LOWER", "STRING", "SIZE", "LINES",
+		"NUMBER", "DURATION", "FORMAT", "case", "each",  "in",   "race",
 		"try",  "else", "fail",  "undo",  "after",  "with",   "as",       "left", "right", "true", "false",
 		"null", "sleep", "signal",
 		"{", "}", "(", ")", "[", "]", ",", ":", "=", "->", "|", "+", "*", ".", "@",

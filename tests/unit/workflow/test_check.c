@@ -398,7 +398,7 @@ static void settings_are_checked(void **state)
 		{"timeout = 0s", "`timeout` takes a duration longer than 0\n"},
 		{"exec = [\"a\"] pool = [\"b\"]", "a process has `exec` or `pool`, not both\n  note 1:30: the other one\n"},
 		{"exec = []", "`exec` takes a list of words, the program first\n"},
-		{"exec = \"ls -l\"", "hint: there is no shell unless one is named: [\"sh\", \"-c\", \"ls -l\"]\n"},
+		{"exec = \"ls -l\"", "hint: for a shell, write script = \"ls -l\"\n"},
 		{"exec = [\"ls\", number]", "`P` has no parameter `number`\n  hint: did you mean `numbr`?\n"},
 		{"exec = [ls]", "`P` has no parameter `ls`\n  hint: a literal word is written in quotes: \"ls\"\n"},
 		{"exec = [\"\"]", "`exec` takes a program as its first word, not an empty string\n"},

@@ -131,7 +131,7 @@ static void only_what_can_change_a_result_changes_the_key(void **state)
 	static const char *const cases[][3] = {
 		{EXEC(""),
 	         EXEC("cpu = 2 memory = [1G, 2G] gpus = 1 timeout = 1s retries = 9 concurrency = 1 cache = 1d"), ""},
-		{EXEC(""), HEAD "{ exec = [\"cp\", f, \"x\"] }", ""},
+		{EXEC(""), HEAD "{ exec = [\"cp\", f, \"x\"] stdin = none }", ""},
 		{EXEC(""), HEAD "{ exec = [\"cp\", t, f] }", "command"},
 		{HEAD "{ exec = [\"a\", \"bc\"] }", HEAD "{ exec = [\"ab\", \"c\"] }", "command"},
 		{HEAD "{ exec = [\"a\"] }", HEAD "{ pool = [\"a\"] }", "command"},
@@ -140,8 +140,8 @@ static void only_what_can_change_a_result_changes_the_key(void **state)
 		{EXEC("image = \"a:1\""), EXEC("image = \"a:2\""), "image"},
 		{EXEC("image = \"a:1\""), EXEC("image = \"a:same\""), ""},
 		{EXEC(""), EXEC("stdout = text"), "settings"},
-		{EXEC(""), EXEC("stdin = arguments"), ""},
-		{EXEC(""), EXEC("stdin = none"), "settings"},
+		{EXEC(""), EXEC("stdin = arguments"), "settings"},
+		{EXEC(""), EXEC("stdin = none"), ""},
 		{EXEC("stdin = none"), EXEC("stdin = f"), "settings"},
 		{EXEC(""), EXEC("prepare = \"a\""), "environment"},
 		{EXEC("prepare = \"a\""), EXEC("prepare = \"b\""), "environment"},
@@ -182,7 +182,9 @@ static void keys_are_a_stored_format(void **state)
 {
 	(void)state;
 	assert_string_equal(
-		key_of(process_of(EXEC("env = {A: t} files = [\"run.sh\"] on = \"a\""), HASH), "W", USUAL, 1).hash,
+		key_of(process_of(EXEC("env = {A: t} files = [\"run.sh\"] on = \"a\" stdin = arguments"), HASH), "W",
+	               USUAL, 1)
+			.hash,
 		"5f03f36bb096fb969c217252cf903553ae8bdebbf719e26b4efeb6f754e2e22a");
 	assert_string_equal(
 		key_of(process_of(JOB("workers = 2 image = \"a:1\""), HASH), "W", USUAL, 1).parts,

@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "base/name_map.h"
 #include "client/request.h"
+#include "process/writers.h"
 #include "queries/workflows.h"
 #include "workflows/recreate.h"
 
@@ -105,6 +106,31 @@ static const char *why_cannot_start(struct slice call, bool is_idle)
 	return lacks_room && is_idle ? "capacity" : NULL;
 }
 
+/* A step that waits for a background process which never ends would otherwise look slow until its timeout. */
+static void tell_of_writers(struct context *context, struct screen *screen, uint64_t id, struct name_map *warned)
+{
+	struct buffer key = BUFFER_EMPTY;
+	struct reply reply;
+	if (client_ask(context->client, REQUEST(read_logs, ReadLogs, .instance = id, .only_waits = true), SLICE(""), &reply,
+	               &(struct error){0}) != 0)
+		return;
+	JSON_EACH (item, json_get(reply.payload, "items")) {
+		buffer_clear(&key);
+		buffer_format(&key, "writer %.*s", SLICE_ARGS(json_get(item, "process")));
+		if (name_map_get(warned, buffer_slice(&key)) != NULL)
+			continue;
+		const char *line = json_keep(&warned->arena, json_get(item, "text"));
+		if (strncmp(line, WRITERS_NOTICE, strlen(WRITERS_NOTICE)) != 0) /* An older node sends whole logs. */
+			continue;
+		name_map_add(warned, buffer_slice(&key), warned);
+		screen_clear(screen);
+		print_error("%s (call %lld)%s", json_keep(&warned->arena, json_get(item, "process")),
+		            json_get_number(item, "ref"), strchr(line, ':'));
+	}
+	buffer_finish(&key);
+	reply_finish(&reply);
+}
+
 /* Such a wait must not look like a slow step. `warned` has the pairs of a reason and a process that were printed. */
 static void warn_of_waits(struct context *context, struct screen *screen, uint64_t id, struct name_map *warned)
 {
@@ -115,6 +141,8 @@ static void warn_of_waits(struct context *context, struct screen *screen, uint64
 	                      &(struct error){0});
 	struct slice running;
 	bool is_idle = code == 0 && try_row(context, SQL(ANY_RUNNING_STEP, DECIMAL(id)), &running) == 0 && running.size == 0;
+	if (code == 0 && !is_idle)
+		tell_of_writers(context, screen, id, warned);
 	client_set_timeout(context->client, context->timeout);
 	if (code != 0)
 		return;

@@ -212,7 +212,7 @@ static bool has_runner(const struct syntax_settings *settings)
 {
 	for (uint32_t i = 0; settings != NULL && i < settings->count; i++) {
 		struct slice key = settings->entries[i].key.text;
-		if (slice_equal(key, SLICE("exec")) || slice_equal(key, SLICE("pool")) || slice_equal(key, SLICE("job")))
+		if (slice_is(key, "exec") || slice_is(key, "script") || slice_is(key, "pool") || slice_is(key, "job"))
 			return true;
 	}
 	return false;
@@ -336,7 +336,7 @@ static int worker_open(struct worker *worker, const struct arguments *arguments)
 	};
 	struct command_word *words = mem_array((size_t)arguments->rest_count, sizeof *words);
 	for (int i = 0; i < arguments->rest_count; i++)
-		words[i] = (struct command_word){slice_of(arguments->rest[i]), -1, NULL};
+		words[i] = (struct command_word){.literal = slice_of(arguments->rest[i]), .param = -1};
 	worker->process.name = slice_of(worker->name);
 	worker->process.version = 1;
 	worker->process.settings.pool = words;

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "catalog/tables/jobs/job_history.h"
 #include "coordinator/state/jobs/personal_jobs.h"
+#include "coordinator/state/jobs/step_jobs.h"
 #include "coordinator/state/workload.h"
 
 #include <assert.h>
@@ -78,6 +79,7 @@ static void job_destroy(struct machine *machine, struct job *job)
 	text_release(job->verdict.reason);
 	text_release(job->verdict.secrets);
 	text_release(job->call.output);
+	step_job_release(machine, job);
 	if (job_is_personal(job))
 		personal_definition_release(machine, job->definition);
 	mem_free(job);
@@ -128,6 +130,7 @@ void jobs_release(struct machine *machine)
 		job_destroy(machine, job);
 	}
 	personal_definitions_sweep(machine);
+	step_jobs_sweep(machine);
 	builds_release(machine);
 	job_news_release(machine);
 	code_news_release(machine);
@@ -291,7 +294,7 @@ static int job_loaded(void *context, const struct catalog_job *row)
 	if (code != 0)
 		return code;
 	if (definition != NULL && row->ref != 0 && process_is_scheduled(&definition->settings))
-		definition = registry_step_job(machine->registry, definition, attempt_number(row->attempt));
+		definition = step_job_definition(machine, definition, row->args, row->attempt);
 	int state = job_name_index(job_state_names, JOB_COMPLETED, row->state);
 	int form = row->ref != 0 ? job_name_index(stdout_form_names, STDOUT_NONE + 1, row->output) : 0;
 	if (definition == NULL || definition->kind != DEFINITION_JOB || state < 0 || form < 0)

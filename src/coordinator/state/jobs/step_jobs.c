@@ -1,16 +1,60 @@
 /* See step_jobs.h. */
 #include "coordinator/state/jobs/step_jobs.h"
 
+#include "base/memory.h"
 #include "coordinator/state/functions/code_hooks.h"
 #include "coordinator/state/functions/code_internal.h"
 #include "coordinator/state/instances/control.h"
 #include "coordinator/state/instances/internal.h"
 #include "coordinator/state/jobs/internal.h"
+#include "workflow/jobs/step_job.h"
 
 static bool awaits_admission(const struct machine *machine, const struct call *call)
 {
 	return call != NULL && call->kind == INSTANCE_CALL_PROCESS && call->state == CALL_READY &&
 	       process_is_scheduled(&call->process->settings) && machine_job_of(machine, call) == NULL;
+}
+
+/* The definition is first, so that its address is that of the whole. */
+struct computed_job {
+	struct definition definition;
+	struct arena arena;
+	struct computed_job *next_unused;
+};
+
+const struct definition *step_job_definition(struct machine *machine, const struct definition *process,
+                                             struct slice args, uint64_t attempt)
+{
+	struct step_demand demand;
+	if (!process_computes_demand(&process->settings))
+		return registry_step_job(machine->registry, process, attempt_number(attempt));
+	struct computed_job *computed = mem_zero(sizeof *computed);
+	step_demand_of(process, args, attempt_number(attempt), &demand, NULL); /* The task reports an error. */
+	computed->definition = *step_job_derive(process, &demand, &computed->arena);
+	return &computed->definition;
+}
+
+bool step_job_is_computed(const struct job *job)
+{
+	return job_is_step(job) && process_computes_demand(&job->definition->job->step_of->settings);
+}
+
+void step_job_release(struct machine *machine, const struct job *job)
+{
+	if (!step_job_is_computed(job))
+		return;
+	struct computed_job *computed = (struct computed_job *)(uintptr_t)job->definition;
+	computed->next_unused = machine->unused_step_jobs;
+	machine->unused_step_jobs = computed;
+}
+
+void step_jobs_sweep(struct machine *machine)
+{
+	for (struct computed_job *computed; (computed = machine->unused_step_jobs) != NULL;) {
+		machine->unused_step_jobs = computed->next_unused;
+		arena_finish(&computed->arena);
+		mem_free(computed);
+	}
 }
 
 static int create_job(struct machine *machine, struct call *call, uint64_t attempt)
@@ -23,8 +67,7 @@ static int create_job(struct machine *machine, struct call *call, uint64_t attem
 	};
 	struct job *job;
 	call_changed(machine, call);
-	return job_create(machine, registry_step_job(machine->registry, call->process, attempt_number(attempt)),
-	                  &origin, &job);
+	return job_create(machine, step_job_definition(machine, call->process, origin.args, attempt), &origin, &job);
 }
 
 /* A call with `job` is admitted only if it has waited for a look-up (node/calls/lookups.h). */

@@ -1,0 +1,91 @@
+/* See script.h. */
+#include "workflow/steps/script.h"
+
+#include "base/json.h"
+#include "base/memory.h"
+#include "base/shell_word.h"
+
+/* A record with a name, such as File, stands for its path. */
+static void visit_variables(struct script_variable variable, script_visitor *visit, void *context)
+{
+	const struct type *type = type_required(variable.type);
+	variable.is_counted |= type != variable.type || type->kind == TYPE_LIST;
+	variable.type = type;
+	if (type->kind != TYPE_RECORD || type->name.size != 0) {
+		visit(context, &variable);
+		return;
+	}
+	for (uint32_t i = 0; i < type->member_count; i++) {
+		char *name = mem_format("%s_%.*s", variable.name, SLICE_ARGS(type->members[i].name));
+		struct script_variable member = {name, type->members[i].type, variable.is_counted, SLICE("null")};
+		if (json_kind(variable.value) == JSON_OBJECT)
+			json_member(variable.value, type->members[i].name, &member.value);
+		visit_variables(member, visit, context);
+		mem_free(name);
+	}
+}
+
+void script_each_variable(const struct param *param, struct slice value, script_visitor *visit, void *context)
+{
+	char *name = mem_format("%.*s", SLICE_ARGS(param->name));
+	visit_variables((struct script_variable){name, param->type, false, value}, visit, context);
+	mem_free(name);
+}
+
+static void add_assignment(void *context, const struct script_variable *variable)
+{
+	if (variable->type->kind == TYPE_LIST)
+		buffer_format(context, "%s=(\"${@:2:$1}\"); shift $(($1+1)); ", variable->name);
+	else if (variable->is_counted)
+		buffer_format(context, "unset %s; (($1==0)) || %s=$2; shift $(($1+1)); ", variable->name,
+		              variable->name);
+	else
+		buffer_format(context, "%s=$1; shift; ", variable->name);
+}
+
+struct command_word *script_command(const struct definition *definition, struct slice text, struct arena *arena,
+                                    uint32_t *ret_count)
+{
+	struct buffer whole = BUFFER_EMPTY;
+	for (uint32_t i = 0; i < definition->param_count; i++)
+		script_each_variable(&definition->params[i], SLICE("null"), add_assignment, &whole);
+	buffer_append_slice(&whole, text);
+	const char *const first[] = {"bash",  "-euo", "pipefail", "-c", arena_string(arena, buffer_slice(&whole)),
+	                             "script"};
+	const uint32_t count = sizeof first / sizeof *first;
+	struct command_word *words = arena_alloc(arena, (count + definition->param_count) * sizeof *words);
+	for (uint32_t i = 0; i < count; i++)
+		words[i] = (struct command_word){.literal = slice_of(first[i]), .param = -1};
+	for (uint32_t i = 0; i < definition->param_count; i++)
+		words[count + i] = (struct command_word){.param = (int)i, .fills_variables = true};
+	buffer_finish(&whole);
+	*ret_count = count + definition->param_count;
+	return words;
+}
+
+static bool has_pipe(const char *command)
+{
+	for (size_t bars = 0; (command = strchr(command, '|')) != NULL; command += bars) {
+		if ((bars = strspn(command, "|")) != 2)
+			return true;
+	}
+	return false;
+}
+
+struct slice script_strict_prepare(struct slice prepare, struct arena *arena)
+{
+	struct buffer out = BUFFER_EMPTY;
+	const char *command = arena_string(arena, prepare);
+	buffer_append_string(&out, "set -- ");
+	shell_word_append(&out, command);
+	buffer_append_string(&out,
+	                     "\nfor shell in sh bash; do\n"
+	                     "  if $shell -o pipefail -c : 2>/dev/null; then exec $shell -eo pipefail -c \"$1\"; fi\n"
+	                     "done\n");
+	buffer_append_string(&out, has_pipe(command) ? "echo 'prepare has a pipe, whose failure this sh cannot detect; "
+	                                               "install bash, or use a temporary file' >&2; exit 127"
+	                                             : "exec sh -ec \"$1\"");
+	prepare = slice_of(arena_string(arena, buffer_slice(&out)));
+	buffer_finish(&out);
+	return prepare;
+}
