@@ -45,6 +45,12 @@ released_rows() { # FILE
 		}' "$released/columns.txt" | sqlite3 -readonly -bail -quote "$1"
 }
 
+# The release's key must open the repository. It is then replaced, because restic would spend most of each run on it.
+use_quick_key() { # REPOSITORY PASSWORD
+	RESTIC_REPOSITORY=$1 RESTIC_PASSWORD=$2 /usr/bin/python3 "$compat/../cluster/backup/quick_key.py" restic ||
+		fail "the password does not open the repository"
+}
+
 pack() { tar -c --sort=name --owner=0 --group=0 --numeric-owner "${@:2}" | xz -9 >"$1"; } # ARCHIVE TAR_ARGUMENT...
 
 # --salvage applies the log to a copy of the catalog and adds no entry, so its result is exactly comparable.

@@ -92,6 +92,7 @@ check_repository() {
 	local data=$work/from-repository from=(--repository "$work/repository" --password-file "$work/password")
 	export XDG_CACHE_HOME=$work/cache
 	printf compatible >"$work/password"
+	use_quick_key "$work/repository" compatible
 	has "the repository is sound" "$("$CLUSTERCTL" backup verify "${from[@]}" 2>&1)" "verified 1 backup"
 	"$CLUSTERCTL" backup restore "${from[@]}" --data-dir "$data" >"$work/node.log" 2>&1 || fail "cannot restore the repository"
 	start_node

@@ -10,6 +10,7 @@ import signal
 import subprocess
 import sys
 import unittest
+from pathlib import Path
 
 from file_cluster import FileTest
 from harness import CLUSTERCTL, CLUSTERD, SLOWNESS, until
@@ -27,7 +28,10 @@ exec {restic} "$@"
 class BackupFiles(FileTest):
     def configure(self, node):
         os.environ["XDG_CACHE_HOME"] = str(self.root / "cache")
-        (self.root / "restic").write_text(RESTIC.format(root=self.root, restic=shutil.which("restic")))
+        quick = self.root / "quick-key"
+        if not quick.exists():
+            subprocess.check_call([Path(__file__).parents[1] / "cluster/backup/quick_restic", quick])
+        (self.root / "restic").write_text(RESTIC.format(root=self.root, restic=quick / "restic"))
         (self.root / "restic").chmod(0o755)
         (self.root / "password").write_text("correct horse")
         self.repository = self.root / f"repository-{node.name}"

@@ -13,18 +13,8 @@ cd "$work" || exit 1
 mkdir -p jobs
 printf 'correct horse' >password.txt
 
-# A repository that restic creates in a directory gets a key that is quick to open.
 if hash restic 2>/dev/null; then
-	mkdir quick-key
-	cp "$here/../backup/quick_key.py" quick-key
-	cat >quick-key/restic <<END
-#!/bin/sh
-case " \$* \${RESTIC_PASSWORD:+at:}\$RESTIC_REPOSITORY" in
-*" init "*at:/*) $(command -v restic) "\$@" && exec /usr/bin/python3 $work/quick-key/quick_key.py $(command -v restic) ;;
-*) exec $(command -v restic) "\$@" ;;
-esac
-END
-	chmod +x quick-key/restic
+	"$here/../backup/quick_restic" "$work/quick-key"
 	PATH=$work/quick-key:$PATH
 fi
 

@@ -1,6 +1,6 @@
 """Usage: quick_key.py RESTIC
 
-Gives the new repository in RESTIC_REPOSITORY a key with the same password and the least cost of scrypt. restic
+Gives the repository in RESTIC_REPOSITORY a key with the same password and the least cost of scrypt. restic
 otherwise spends most of each run on deriving the key, and has no option for that. The format is in its design.rst.
 """
 import base64
