@@ -9,22 +9,17 @@ hash node npm 2>/dev/null || skip "run tools/bootstrap --node"
 languages=(Py Js)
 workers=()
 
-build_sdks() { # SOURCE DIRECTORY
-	local root=$compat/../.. package=$2/node_modules/clusterd
-	"$root/tools/npm-install" || fail "cannot install the TypeScript compiler"
-	mkdir -p "$package"
-	tar -C "$1/sdk/python" -c --exclude=__pycache__ clusterd | tar -C "$2" -x
-	cp "$1/sdk/typescript/package.json" "$package"
-	node --no-opt "$root/node_modules/.bin/tsc" --project "$1/sdk/typescript" --outDir "$package/dist" --noCheck --declaration false \
-		--typeRoots "$root/node_modules/@types" || fail "cannot compile the TypeScript SDK"
-}
+copy_python_sdk() { tar -C "$1/sdk/python" -c --exclude=__pycache__ clusterd | tar -C "$2" -x; } # SOURCE DIRECTORY
 
 install_sdks() { # released|current
 	local directory=$work/workers/$1
 	[ ! -d "$directory" ] || return 0
 	mkdir -p "$directory"
 	if [ "$1" = current ]; then
-		build_sdks "$compat/../.." "$directory"
+		mkdir "$work/npm-package"
+		"$compat/../sdk/npm_package" "$work/npm-package" >"$work/npm.log" 2>&1 || fail "cannot build the TypeScript SDK"
+		mv "$work/npm-package/app/node_modules" "$directory"
+		copy_python_sdk "$compat/../.." "$directory"
 	else
 		tar -C "$directory" -x --no-same-owner -f "$released/sdks.tar.xz" || fail "cannot unpack the SDKs"
 	fi

@@ -40,7 +40,13 @@ list_python "$source_dir" >"$released/python.txt"
 list_typescript "$source_dir" >"$released/typescript.txt"
 list_extension_symbols "$CLUSTERD" >"$released/extension_symbols.txt"
 pack "$released/headers.tar.xz" -C "$source_dir/src/client" clusterd.h -C ../extension clusterd_extension.h
-build_sdks "$source_dir" "$work/sdks"
+package=$work/sdks/node_modules/clusterd
+mkdir -p "$package"
+copy_python_sdk "$source_dir" "$work/sdks"
+cp "$source_dir/sdk/typescript/package.json" "$package"
+../../tools/npm-install
+node ../../node_modules/.bin/tsc --project "$source_dir/sdk/typescript" --outDir "$package/dist" --noCheck --declaration false \
+	--typeRoots ../../node_modules/@types
 pack "$released/sdks.tar.xz" -C "$work/sdks" .
 (cd "$source_dir" && grep -rlE '^```console|<!-- run: ' --include='*.md' README.md docs | xargs grep -L '^<!-- run by: ' | sort) >"$released/pages.txt"
 bash list_log.sh "$source_dir" >"$released/log.txt"

@@ -4,31 +4,9 @@
 # shellcheck source=sdk_lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/sdk_lib.sh"
 hash node npm 2>/dev/null || skip "run tools/bootstrap --node"
-quietly "$root/tools/npm-install"
 cd "${work:?}" || exit 1
 export npm_config_cache=$work/npm npm_config_update_notifier=false npm_config_audit=false npm_config_offline=true
-
-mkdir build
-cp -r "$root/sdk/typescript" build/
-rm -rf build/typescript/dist
-cp "$root/package-lock.json" build/
-digest=$(find build -type f -print0 | sort -z | xargs -0 sha256sum | sha256sum)
-ln -s "$root/node_modules" build/
-
-# Compiling and installing take longer than most tests, so they share the result for as long as the sources are the same.
-packed=$root/build/npm-package
-mkdir -p "$packed"
-{
-	flock 9
-	if [ "$(cat "$packed/digest" 2>/dev/null)" != "$digest" ] || [ ! -d "$packed/app" ]; then
-		rm -rf "${packed:?}"/{digest,*.tgz,app}
-		quietly npm pack --pack-destination "$packed" ./build/typescript
-		mkdir "$packed/app" && echo '{"type": "module"}' >"$packed/app/package.json"
-		quietly env -C "$packed/app" npm install ../"$(basename "$packed"/clusterd-*.tgz)"
-		echo "$digest" >"$packed/digest"
-	fi
-	cp -a "$packed"/{clusterd-*.tgz,app} .
-} 9>"$packed/lock"
+quietly "$root/tests/sdk/npm_package" .
 cd app || exit 1
 [ -f node_modules/clusterd/dist/index.d.ts ] || fail "the package has no type declarations"
 ok "the package installs"
