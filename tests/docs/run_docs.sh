@@ -67,12 +67,14 @@ clean_up() {
 trap clean_up EXIT
 mkdir "$scratch/steps" "$scratch/work"
 if ! grep -qxF '<!-- starts in an empty directory -->' "$document"; then
+	entries=()
 	for entry in "$source"/*; do
 		case ${entry##*/} in
 		build | build-*) ;;
-		*) ln -s "$entry" "$scratch/work/" ;;
+		*) entries+=("$entry") ;;
 		esac
 	done
+	ln -s "${entries[@]}" "$scratch/work/"
 fi
 
 # Steps: N.command, N.expected, N.place. Also refuses a block that does not end.
@@ -173,7 +175,7 @@ fi
 
 # An extended regular expression for what is expected.
 pattern_of() { # FILE
-	local line part first
+	local line part first special
 	local not_newline=$'[^\n]*'
 	printf '^'
 	while IFS= read -r line; do
@@ -186,8 +188,9 @@ pattern_of() { # FILE
 			part=${line%%…*}
 			[ "$first" = yes ] || printf '%s' "$not_newline"
 			first=no
-			printf '%s' "$part" | sed 's/[][\\.*^$+?(){}|]/\\&/g'
-			[ "$part" != "$line" ] || break
+			for special in \\ '[' ']' . '*' ^ '$' + '?' '(' ')' '{' '}' '|'; do part=${part//"$special"/\\"$special"}; done
+			printf '%s' "$part"
+			[[ $line == *…* ]] || break
 			line=${line#*…}
 		done
 		printf '\n'
@@ -196,14 +199,14 @@ pattern_of() { # FILE
 }
 
 compare() { # STEP STATUS
-	local expected_status=0 last
-	last=$(tail -n 1 "$1.expected")
+	local expected_status=0 line last=
+	while IFS= read -r line; do last=$line; done <"$1.expected"
 	if [[ $last =~ ^\[exit\ code\ ([0-9]+)\]$ ]]; then
 		expected_status=${BASH_REMATCH[1]}
 		sed -i '$d' "$1.expected"
 	fi
 	local place
-	place=$(cat "$1.place")
+	IFS= read -r place <"$1.place"
 	place=${place#"$source"/}
 	if [ "$2" -ne "$expected_status" ]; then
 		echo "$place: \"$(cat "$1.command")\" ended with code $2, not $expected_status. It printed:"
@@ -261,12 +264,14 @@ anchors_of() { # FILE
 }
 
 failed=0
+declare -A anchors
 # Links: [words](path), [words](path#part); not to other hosts.
 while IFS= read -r link; do
-	target=$(dirname "$document")/${link%%#*}
+	target=${document%/*}/${link%%#*}
 	[[ $link != '#'* ]] || target=$document
 	if [[ $link == *'#'* && $target == *.md && -f $target ]]; then
-		grep -qxF -e "${link#*#}" <(anchors_of "$target") && continue
+		: "${anchors[$target]=$(anchors_of "$target")}"
+		[[ $'\n'${anchors[$target]}$'\n' != *$'\n'"${link#*#}"$'\n'* ]] || continue
 	elif [ -e "$target" ]; then
 		continue
 	fi
