@@ -7,11 +7,12 @@ add_executable(test-cost test_cost.c)
 target_link_libraries(test-cost PRIVATE clusterd_flags)
 
 # The unit tests and fuzz targets are hundreds of programs, which mold links several times as fast as the default linker.
+# Its threads would only add work, because the build already uses every core.
 if(NOT CMAKE_CROSSCOMPILING AND CMAKE_C_COMPILER_ID STREQUAL "GNU")
   include(CheckLinkerFlag)
   check_linker_flag(C -fuse-ld=mold HAVE_MOLD)
 endif()
-set(quick_linker $<$<BOOL:${HAVE_MOLD}>:-fuse-ld=mold>)
+set(quick_linker "$<$<BOOL:${HAVE_MOLD}>:-fuse-ld=mold;LINKER:--no-threads>")
 
 # clusterd_seeds(FIRST COUNT) sets first_seed and last_seed for a long test. SEED, which tools/check chooses, shifts the range.
 function(clusterd_seeds first count)
