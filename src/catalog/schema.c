@@ -42,6 +42,7 @@
 #include "catalog/schema13/namespaces.h"
 #include "catalog/schema13/programs.h"
 #include "catalog/schema13/retention.h"
+#include "catalog/schema13/step_warnings.h"
 #include "catalog/schema13/unpublished.h"
 #include "catalog/schema13/registrars.h"
 #include "catalog/schema13/value_types.h"
@@ -546,6 +547,7 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	SCHEMA_13_HOST_PATHS
 	SCHEMA_13_UNPUBLISHED
 	SCHEMA_13_RETENTION
+	SCHEMA_13_STEP_WARNINGS
 	SCHEMA_13_VALUE_TYPES
 	SCHEMA_13_REGISTRARS
 };

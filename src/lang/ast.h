@@ -334,6 +334,7 @@ struct syntax_file {
 	uint32_t declaration_count;
 	struct span file_import; /* of `import File`; without a source if there is none */
 	struct span directory_import;
+	struct span path_import;
 };
 
 /* The tree of several sources together. */

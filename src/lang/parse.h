@@ -15,6 +15,7 @@ struct parser {
 	struct diagnostics *diagnostics;
 	struct span file_import;
 	struct span directory_import;
+	struct span path_import;
 	struct token *tokens;
 	uint32_t count;      /* tokens[count] is TOKEN_END */
 	uint32_t at;

@@ -215,8 +215,10 @@ static bool parse_import(struct parser *p)
 		p->file_import = parse_span(p, first);
 	else if (slice_is(parse_token_text(p, first + 1), "Directory"))
 		p->directory_import = parse_span(p, first);
+	else if (slice_is(parse_token_text(p, first + 1), "Path"))
+		p->path_import = parse_span(p, first);
 	else
-		diagnostics_hint(p->diagnostics, parse_error(p, first + 1, "only `File` and `Directory` can be imported"),
+		diagnostics_hint(p->diagnostics, parse_error(p, first + 1, "only `File`, `Directory` and `Path` can be imported"),
 		                 "files that are registered together see each other's names");
 	return true;
 }
@@ -326,6 +328,7 @@ static void parse_file(struct parser *p, struct syntax_file *file)
 	file->source = p->source;
 	file->file_import = p->file_import;
 	file->directory_import = p->directory_import;
+	file->path_import = p->path_import;
 	file->declarations = parse_collect(p, 0, sizeof *file->declarations, &file->declaration_count);
 }
 

@@ -53,6 +53,8 @@ pid_t launch_clone(int cgroup, void (*run)(void *context), void *context);
 /* The two halves of what the new process does. They return errno's value; launch_execute returns only on failure. */
 int launch_prepare(const struct launch *launch, pid_t parent);
 int launch_execute(char *const *argv, char *const *env);
+/* launch_execute calls this for PATH_CHECK_PROGRAM. It executes the init of a sandbox, or returns errno's value. */
+int path_check_execute(char *const *argv, char *const *env);
 /* Why launch_start has failed, for people. `pid` is its result. */
 void launch_describe_start(char *ret_text, size_t size, const struct launch *launch, pid_t pid, int failure);
 /* "could not be executed: …". `directory`: where the command would have been; NULL: here. */

@@ -2,6 +2,8 @@
  * contains it too. */
 #include "process/launch.h"
 
+#include "records/path_check.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -60,6 +62,16 @@ int launch_execute(char *const *argv, char *const *env)
 {
 	char candidate[PATH_MAX];
 	int failure = ENOENT;
+	if (strcmp(argv[0], PATH_CHECK_PROGRAM) == 0 && argv[1] != NULL) {
+		int reason = path_check_execute(argv, env);
+		if (argv[1][0] != PATH_CHECK_WORD)
+			return reason;
+		/* Unchecked words only keep the result from being reused, so the command still runs. */
+		for (argv++; argv[1] != NULL && argv[0][0] == PATH_CHECK_WORD;)
+			argv++;
+		if (*++argv == NULL)
+			return reason;
+	}
 	if (strchr(argv[0], '/') != NULL)
 		return execute_file(argv[0], argv, env);
 	const char *path = argv[0][0] != '\0' ? places(variable(env, "PATH")) : NULL;

@@ -20,10 +20,16 @@
 	"  WHERE state <> 'forgotten' AND hash_prefix NOT IN (SELECT substr(sha256, 1, 32) FROM held) GROUP BY 1" \
 	" ORDER BY disk DESC, instance, name"
 
-/* The files of the instance ?1. */
+/* The files of the instance ?1. A file has a row for each of its names, and for each call that has returned it. */
 #define FILES_OF_INSTANCE \
-	"SELECT sha256, min(name) AS name, size AS disk, min(intermediate) AS intermediate FROM file_reference" \
-	" WHERE instance = CAST(?1 AS INTEGER) GROUP BY sha256 ORDER BY size DESC, name"
+	"WITH held AS MATERIALIZED (SELECT sha256, name, size, min(intermediate) AS intermediate FROM file_reference" \
+	"  WHERE instance = CAST(?1 AS INTEGER) GROUP BY sha256, name)," \
+	" made AS MATERIALIZED (SELECT DISTINCT t.value ->> 'sha256' AS sha256, t.value ->> 'name' AS name, process, ref" \
+	"  FROM pi_call, json_tree(iif(json_valid(result), result, 'null')) AS t" \
+	"  WHERE instance = CAST(?1 AS INTEGER) AND kind = 'process' AND t.type = 'object')" \
+	" SELECT sha256, name, size AS disk, intermediate, process, ref AS call FROM held LEFT JOIN made USING (sha256, name)" \
+	" WHERE name IS NOT NULL OR sha256 NOT IN (SELECT sha256 FROM held WHERE name IS NOT NULL)" \
+	" ORDER BY size DESC, name, ref"
 
 /* A page of the files after the hash ?2, each with one of its references; those of the instance ?1, unless that is 0. */
 #define FILE_PAGE \

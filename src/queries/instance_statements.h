@@ -46,9 +46,12 @@
 #define SQL_WARNINGS \
 	"SELECT ref, json_extract(detail, '$.message') FROM pi_history WHERE instance = ?1 AND kind GLOB '*_warning'" \
 	" ORDER BY seq DESC LIMIT 10"
-#define SQL_REUSED_HOST_PATHS \
-	"SELECT process, min(detail ->> '$.host_path') FROM pi_history AS h CROSS JOIN pi_call USING (instance, ref)" \
-	" WHERE h.instance = CAST(?1 AS INTEGER) AND h.kind = 'reused' AND detail ->> '$.host_path' IS NOT NULL GROUP BY process"
+/* This is a page of the finished steps of an instance after the call ?2, and the next statement lists its children. */
+#define SQL_FINISHED_STEPS \
+	"SELECT ref, process, version, args, result FROM pi_call WHERE instance = CAST(?1 AS INTEGER)" \
+	" AND ref > CAST(?2 AS INTEGER) AND kind = 'process' AND state = 'done' ORDER BY ref LIMIT 1000"
+#define SQL_STARTED_CHILDREN \
+	"SELECT instance FROM instance_parent WHERE parent = CAST(?1 AS INTEGER) AND started ORDER BY instance"
 /* This lists the first distinct warnings of the steps of an instance and of its descendants. The columns are the
  * process, the message, the number of its calls, and the number of distinct warnings. */
 #define SQL_STEP_WARNINGS \

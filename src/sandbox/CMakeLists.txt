@@ -1,6 +1,7 @@
 # The init of a sandbox runs in foreign roots, so it is static and has no sanitizer. The daemon contains a copy.
 add_executable(clusterd-init init/main.c init/filter.c init/privileges.c ../process/launch_execute.c ../process/terminal.c
   ../process/rights.c ../process/descendants.c ../process/processes.c ../process/command_processes.c
+  init/path_check.c ../process/path_stamp.c
   ../process/open_outputs.c ../process/writers.c ../base/memory.c ../base/utf8.c ../base/wildcard.c)
 target_include_directories(clusterd-init PRIVATE ${CMAKE_SOURCE_DIR}/src)
 target_compile_definitions(clusterd-init PRIVATE _GNU_SOURCE)
@@ -9,7 +10,7 @@ target_link_libraries(clusterd-init PRIVATE LinkedIn::SECCOMP)
 target_link_options(clusterd-init PRIVATE -static -s -Wl,--gc-sections)
 
 # A process may start in a sandbox, and a sandbox consists of processes, so the two libraries use each other.
-clusterd_library(sandbox EXCEPT init/main.c init/filter.c USES clusterd_process)
+clusterd_library(sandbox EXCEPT init/main.c init/filter.c init/path_check.c USES clusterd_process)
 add_dependencies(clusterd_sandbox clusterd-init)
 set(init_program ${CMAKE_CURRENT_BINARY_DIR}/clusterd-init)
 set_source_files_properties(init_program.c PROPERTIES

@@ -44,4 +44,9 @@ add_test(NAME http/generated_reuse_30
   COMMAND ${own_network} ${CMAKE_COMMAND} -E env CLUSTERD=$<TARGET_FILE:clusterd> CLUSTERCTL=$<TARGET_FILE:clusterctl>
           SEEDS=${first_seed}-${last_seed} ${PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_generated_reuse.py)
 set_tests_properties(http/generated_reuse_30 PROPERTIES TIMEOUT 1200)
+clusterd_seeds(3 40)
+add_test(NAME http/generated_resume_40
+  COMMAND ${own_network} ${CMAKE_COMMAND} -E env CLUSTERD=$<TARGET_FILE:clusterd> CLUSTERCTL=$<TARGET_FILE:clusterctl>
+          SEEDS=${first_seed}-${last_seed} ${PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_generated_resume.py)
+set_tests_properties(http/generated_resume_40 PROPERTIES TIMEOUT 1200)
 set_tests_properties(http/generated_files http/stored_files PROPERTIES TIMEOUT 400)

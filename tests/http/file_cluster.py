@@ -63,6 +63,18 @@ class FileTest(CodeTest):
     def copies(self, sha256):
         return sum((node.directory / "programs" / sha256).exists() for node in self.servers)
 
+    def delete_released(self):
+        """Does at once what a single node does some minutes after the last reference to a file has gone."""
+        kept = {row[0] for row in self.node.sql("SELECT sha256 FROM file_reference")}
+        known = {row[0] for row in self.node.sql("SELECT hash_prefix FROM stored_file WHERE state <> 'forgotten'")}
+        unused = [path for path in (self.node.directory / "programs").iterdir()
+                  if len(path.name) == 64 and path.name[:32] in known and path.name not in kept]
+        for path in unused:
+            path.unlink()
+        if unused:
+            self.run_ok("file", "forget", *(path.name for path in unused))
+        return kept
+
     def finish(self, workflow, arguments, query=""):
         outcome = self.node.post(f"/v1/workflows/{workflow}/start?wait=50s{query}", arguments)
         self.assertEqual(outcome["state"], "completed", outcome)

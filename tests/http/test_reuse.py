@@ -81,12 +81,19 @@ class Reuse(FileTest):
         (self.node.directory / "programs" / self.result["sha256"]).unlink()
         self.assertEqual(self.ran("--resume"), ["Salt"])
 
-    def test_released_files_are_not_reused(self):
-        self.write("Salt(file)")
+    def test_a_step_in_doubt_waits_until_its_released_file_is_known_to_be_needed(self):
+        """Each run of Salt writes other bytes, so the second one must run whenever the first does."""
+        self.write("Join([Join([Join([Salt(file), Same(file)])]), Join([Salt(file)])])", f"""
+            process Same(file: File) -> File {{
+              exec = ["cat", "{self.root}/same"]  stdout = file  output = "same" }}""")
+        (self.root / "same").write_text("first")
         self.ran("--release-files")
-        self.plan("--resume")
-        self.assertEqual(self.reasons, [f"workflow {self.last()} has released its files"])
-        self.assertEqual(self.ran("--resume"), ["Salt"])
+        first = self.result
+        self.delete_released()
+        self.assertEqual((self.ran("--resume", "--release-files"), self.result), (["Same"], first))
+        self.delete_released()
+        (self.root / "same").write_text("second")
+        self.assertCountEqual(self.ran("--resume"), ["Same"] + ["Salt"] * 2 + ["Join"] * 4)
 
     def test_cache_needs_no_option_and_a_fork_runs_again(self):
         self.write("Draw()", result="Text")
@@ -161,26 +168,105 @@ class Reuse(FileTest):
         self.plan("--resume")
         self.assertEqual(self.reasons, ["an earlier --no-cache has outdated its result"])
 
-    def test_reused_host_path_is_named_once(self):
-        self.write('[Ref(file, "a"), Ref(file, "a"), Env(file), Join([file])]', """
-            process Ref(file: File, name: Text) -> File {
-              exec = ["/bin/sh", "-c", "touch o 2>/dev/null; echo o", "http://a/b", f"--db=/ref/{name}"]  stdout = text
-            }
-            process Env(file: File) -> File { exec = ["sh", "-c", ">o; echo o"]  env = {A: "~/db"}  stdout = text }
-            """, "[File]")
-        self.assertNotIn("comparing", self.node.ctl(*self.command, "--resume").stderr)
-        for options in ((), ("--dry-run",)):
-            said = self.node.ctl(*self.command, "--resume", *options).stderr
-            self.assertCountEqual(re.findall(r"(\w+) is reused without comparing (.*);", said),
-                                  [("Ref", "/ref/a"), ("Env", "~/db")])
-        self.assertIn("/ref/a", self.node.ctl("workflow", "wait", str(self.last())).stderr)
+    def test_a_command_that_names_a_file_of_the_node_or_a_url_runs_again(self):
+        def process(name, word, more=""):
+            settings = f'exec = ["echo", {word}]  stdout = file  output = "o"  {more}'
+            return f"process {name}(file: File) -> File {{ {settings} }}"
 
-    def test_reused_program_on_the_host_is_named(self):
-        self.write("Tool(file)", 'process Tool(file: File) -> File { exec = ["/bin/echo", file]  stdout = text }')
-        self.run_ok(*self.command)
-        for options in ((), ("--dry-run",)):
-            self.assertIn("Tool is reused without comparing /bin/echo;",
-                          self.node.ctl(*self.command, "--resume", *options).stderr)
+        (self.root / "index.1").touch()
+        there, absent = f'"--db={self.root}/index.1"', f'"{self.root}/absent", "/dev/null"'
+        again = [process("Word", there), process("Prefix", f'"{self.root}/index"'), process("Url", '"http://a/b"'),
+                 process("Env", "file", f"env = {{A: {there}}}"), process("Task", there, "cpu = 0.1")]
+        reused = [process("Absent", absent), process("AbsentTask", absent, "cpu = 0.1"),
+                  process("Cached", f'{there}, "http://a/b"', "cache = 1h")]
+        jobs = []
+        for name, word, group in (("Job", there, again), ("AbsentJob", absent, reused)):
+            jobs.append(f'job j{name} {{ parameters = {{file: File}}  exec = ["sh", "-c", ">o; echo o", {word}] }}')
+            group.append(f"process {name}(file: File) -> File {{ job = j{name}  stdout = text }}")
+        names = [re.match(r"process (\w+)", text)[1] for text in again + reused]
+        self.write(f"[{', '.join(f'{name}(file)' for name in names)}]", "\n".join(jobs + again + reused), "[File]")
+        self.assertEqual(self.ran(), names)
+        self.assertEqual([row[1] for row in self.plan("--resume") if row[0] == "run"], names[:len(again)])
+        self.assertIn("its command or env names a path on the node, and it has no cache", self.reasons)
+        self.assertEqual(self.ran("--resume"), names[:len(again)])
+        self.assertEqual(self.node.get(f"/v1/instances/{self.last() - 1}/history?kind=step_warning")["items"], [])
+
+    def test_a_reused_step_repeats_its_warnings(self):
+        self.write("[Empty(file), EmptyTask(file)]", """
+            process Empty(file: File) -> [File] { exec = ["true"]  output = "*.txt" }
+            process EmptyTask = Empty { cpu = 0.1 }""", "[[File]]")
+        for options in ((), ("--resume",), ("--resume",)):
+            said = self.node.ctl(*self.command, *options).stderr
+            self.assertCountEqual(re.findall(r"warning: (\w+): the pattern", said), ["Empty", "EmptyTask"])
+            if options:
+                self.assertIn("2 of 2 steps were reused", said)
+                self.run_ok("workflow", "delete", self.last() - 1)
+
+    def test_a_failed_run_downloads_and_lists_each_finished_result(self):
+        self.write("[file]")
+        for name, text in (("ash", "1"), ("birch", "bad"), ("cedar", "2"), ("elm", "3")):
+            (self.root / f"{name}.in").write_text(text)
+        (self.root / "partly.flow").write_text("""import File
+            process Copy(file: File) -> {copy: File, log: File} {
+              exec = ["sh", "-c", "cp $0 copy; echo done >log", file]  output = {copy: "copy", log: "log"} }
+            process Count(file: File) -> File {
+              exec = ["grep", "-cv", "bad", file]  stdout = file  output = "n"  retries = 0 }
+            workflow Partly(files: [File]) -> [File] { each file in files { Count(Copy(file).copy) } }""")
+        self.run_failing("run", "partly.flow", "*.in", "--keep-going", "--output-tree", "partly")
+        self.run_failing("workflow", "wait", self.last(), "--output-dir", "again")
+        expected = [f"Copy/{name}.in/log" for name in ("ash", "birch", "cedar", "elm")] + ["Copy/birch.in/copy"]
+        expected += [f"Count/{name}.in/n" for name in ("ash", "cedar", "elm")]
+        for top in (self.root / "partly" / "partial", self.root / "again" / "partial"):
+            self.assertCountEqual([str(path.relative_to(top)) for path in top.rglob("*") if path.is_file()], expected)
+        listed = self.rows("file", "list", self.last())
+        self.assertEqual(len({row["call"] for row in listed if (row["name"], row["process"]) == ("n", "Count")}), 3)
+
+    def test_a_script_and_its_resources_can_use_paths(self):
+        self.write("[file]")
+        (self.root / "sized.flow").write_text("""import File import Path
+            process Sized(file: File, db: Path, row: {db: Path}) -> File { stdout = file  output = "o"
+              script = "cat $db $row_db $file"  memory = (db.size + file.size) * 1000000 }
+            process Fetch(db: Path) -> File { script = "echo https://a/b"  stdout = file  output = "o" }
+            workflow Sizes(file: File, db: Path) -> [File] { [Sized(file, db, {db: db}), Fetch(db)] }""")
+        self.command = ("run", "sized.flow", self.name, self.name)
+        self.assertEqual([self.ran(), self.ran("--resume")], [["Sized", "Fetch"], ["Fetch"]])
+        self.assertEqual(self.run_ok("file", "get", self.result[0]["sha256"]), self.name * 3)
+
+    def test_a_path_is_compared_and_not_copied(self):
+        for number, more in enumerate(("", "cpu = 0.1")):
+            self.write("[file]")
+            shared = self.root / f"shared{number}"
+            (shared / "deep").mkdir(parents=True)
+            shared.chmod(0o777)
+            (shared / "deep" / "loop").symlink_to("..")
+            with open(shared / "deep" / "genome", "wb") as genome:
+                genome.truncate(50 << 30)
+            (self.root / "path.flow").write_text(f"""import File import Path
+                process Index(genome: Path) -> {{index: Path, absent: Path?}} {{ {more}  retries = 0
+                  exec = ["sh", "-c", "(sleep 0.1; ls $0 >$1) &", genome, f"{shared}/{{genome.name}}.idx"]
+                  output = {{index: f"{shared}/{{genome.name}}.idx", absent: "{shared}/absent"}} }}
+                process Show(index: Path) -> File {{ exec = ["cat", index]  stdout = file  output = "o"  retries = 0 }}
+                workflow Paths{number}(genome: Path) -> {{genome: Path, absent: Path?, shown: File}} {{
+                  made = Index(genome)
+                  {{genome: genome, absent: made.absent, shown: Show(made.index)}} }}""")
+            self.command = ("run", "path.flow", f"shared{number}/deep/genome")
+            self.assertEqual([self.ran(), self.ran("--resume")], [["Index", "Show"], []])
+            value = self.result["genome"]
+            self.assertEqual((value["path"], value["size"], self.result["absent"]),
+                             (f"{shared.resolve()}/deep/genome", 50 << 30, None))
+            os.utime(shared / "deep" / "genome", (1, 1))
+            said = self.run_failing("run", "path.flow", json.dumps(value))
+            self.assertIn(f"the Path {value['path']} has changed", said)
+            self.assertEqual(self.ran("--resume"), ["Index", "Show"])
+            (shared / "deep" / "genome").unlink()
+            self.assertIn("No such file", self.run_failing("run", "path.flow", json.dumps(value)))
+            self.assertIn("cannot read the Path shared", self.run_failing(*self.command))
+            (shared / "deep" / "loop").unlink()
+            (shared / "deep" / "loop").symlink_to(".")
+            self.command = ("run", "path.flow", f"{shared}/deep/")
+            self.assertEqual([self.ran(), self.ran("--resume")], [["Index", "Show"], []])
+            (shared / "deep" / "loop").rename(shared / "deep" / "other")
+            self.assertIn("has changed", self.run_failing("run", "path.flow", json.dumps(self.result["genome"])))
 
     def test_retry_names_the_versions_that_change(self):
         def edit(word):

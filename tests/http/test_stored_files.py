@@ -101,6 +101,19 @@ class Writes(FileTest):
         self.run_ok("workflow", "start", "Pipeline", "de", "--release-files", "--wait")
         self.assertEqual(self.node.sql("SELECT DISTINCT name FROM file_reference WHERE instance = 2"), [["twice"]])
 
+    def test_a_deleted_intermediate_file_is_neither_computed_again_nor_missed(self):
+        self.options = ("--program-kept", f"{4 * SLOWNESS}s")
+        self.begin_cluster("resumed", 1)
+        (self.root / "input").write_text("a")
+        (self.root / "chain.flow").write_text("import File\nworkflow Chain(file: File) -> File { Twice(Twice(file)) }")
+        command = ("run", self.root / "chain.flow", self.root / "input", "--resume")
+        result, middle = self.run_ok(*command, "--release-files"), hashlib.sha256(b"aa").hexdigest()
+        until(lambda: self.copies(middle) == 0 and not self.node.sql(
+            f"SELECT 1 FROM stored_file WHERE hash_prefix = '{middle[:32]}'"), 60, 0.2)
+        self.assertEqual(self.run_ok(*command), result)
+        self.assertEqual(self.node.sql("SELECT sum(attempts) FROM pi_call WHERE instance = 2"), [[0]])
+        self.assertEqual(self.rows("file", "list", "--missing"), [])
+
     def test_a_scoped_token_releases_files(self):
         self.begin_cluster("scoped", 1)
         self.finish("Pipeline", {"text": "abc"})

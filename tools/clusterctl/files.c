@@ -3,6 +3,7 @@
 
 #include "ask.h"
 #include "input.h"
+#include "pack/pack.h"
 #include "records/lost_file.h"
 #include "transfer_progress.h"
 
@@ -333,12 +334,14 @@ static int keep_old_file(struct context *context, const char *path, const char *
 		           row.size != 0;
 	if (!is_input && is_writable)
 		return 0;
-	char *kept = mem_format("%s.old", path);
+	const char *name = strrchr(path, '/') != NULL ? strrchr(path, '/') + 1 : path;
+	char *kept = mem_format("%.*s" REPLACED_FILES "/%s", (int)(name - path), path, name);
 	int reserved, code = 0;
+	file_make_parents(AT_FDCWD, kept, 0777);
 	for (unsigned number = 2;
 	     (reserved = open(kept, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600)) < 0 && errno == EEXIST; number++) {
 		mem_free(kept);
-		kept = mem_format("%s.old-%u", path, number);
+		kept = mem_format("%.*s" REPLACED_FILES "/%s-%u", (int)(name - path), path, name, number);
 	}
 	if (reserved < 0 || rename(path, kept) != 0)
 		code = error_set(&context->error, ERR_IO, "cannot keep %s as %s: %s", path, kept, strerror(errno));

@@ -20,6 +20,25 @@ int catalog_step_results_release(struct catalog *catalog, uint64_t instance)
 	return STATEMENT_RUN(catalog, STATEMENT_STEP_RESULTS_RELEASE, sql_number(instance));
 }
 
+int catalog_step_warnings_put(struct catalog *catalog, uint64_t instance, uint32_t ref, struct slice lines)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_STEP_WARNINGS_PUT, sql_number(instance), sql_number(ref),
+	                     sql_name(lines));
+}
+
+int catalog_step_warnings_read(struct catalog *catalog, uint64_t instance, uint32_t ref, struct buffer *out)
+{
+	sqlite3_stmt *statement;
+	int code = STATEMENT_BIND(catalog, STATEMENT_STEP_WARNINGS_READ, &statement, sql_number(instance),
+	                          sql_number(ref));
+	if (code != 0)
+		return code;
+	if ((code = statement_row(catalog, statement)) == 1)
+		buffer_append_slice(out, column_text(statement, 0));
+	statement_end(statement);
+	return code < 0 ? code : 0;
+}
+
 int catalog_step_result_exists(struct catalog *catalog, uint64_t instance, uint32_t ref)
 {
 	return STATEMENT_HAS_ROW(catalog, STATEMENT_STEP_RESULT_EXISTS, sql_number(instance), sql_number(ref));

@@ -2,7 +2,8 @@
  * pi_call. A call that has reused a result gets a copy of its row, so the result stays available when the instance that
  * computed it is deleted. `computed_ms` and the source, which is the call that ran, identify a result among its copies.
  *
- * A row without a key is not reused: its files were released, it was replaced, or it marks a cleanup of a workflow function.
+ * A row without a key is not reused: it was replaced, its command has named a file of its node, it marks a cleanup of a
+ * workflow function, or release 0.10 or earlier has released its files. `step_warnings` has the lines that a hit repeats.
  *
  * The table rerun has the time of the last `--rerun` of a process. Results from before it are outdated, also if the instance
  * that was to replace them has failed or was deleted.
@@ -28,14 +29,15 @@
 	NEXT(uint32_t, source_ref, number)
 
 /* A large instance loses its keys over several commands, but none may be used after the first. The table is `r`. */
-#define STEP_RESULT_IS_KEPT " NOT EXISTS (SELECT 1 FROM pi_instance WHERE id = r.instance AND (state = 'expired'" \
-	" OR (state = 'completed' AND EXISTS (SELECT 1 FROM file_release AS f WHERE f.instance = id))))"
+#define STEP_RESULT_IS_KEPT " NOT EXISTS (SELECT 1 FROM pi_instance WHERE id = r.instance AND state = 'expired')"
 #define STEP_RESULT_NEWEST_FIRST " ORDER BY computed_ms DESC, source_instance DESC, source_ref DESC, instance DESC, ref DESC"
 #define STEP_RESULT_SELECT "SELECT " ROW_NAMES(STEP_RESULT_COLUMNS) " FROM step_result AS r"
 #define STEP_RESULT_STATEMENTS(X) \
 	X(STATEMENT_STEP_RESULT_PUT, "INSERT OR IGNORE INTO step_result" ROW_INSERT(STEP_RESULT_COLUMNS)) \
 	X(STATEMENT_STEP_RESULT_COPY, "INSERT OR IGNORE INTO step_result SELECT ?3, ?4, key, parts, computed_ms," \
-	  " source_instance, source_ref FROM step_result WHERE instance = ?1 AND ref = ?2") \
+	  " source_instance, source_ref, step_warnings FROM step_result WHERE instance = ?1 AND ref = ?2") \
+	X(STATEMENT_STEP_WARNINGS_PUT, "UPDATE step_result SET step_warnings = ?3 WHERE instance = ?1 AND ref = ?2") \
+	X(STATEMENT_STEP_WARNINGS_READ, "SELECT step_warnings FROM step_result WHERE instance = ?1 AND ref = ?2") \
 	X(STATEMENT_STEP_RESULT_EXISTS, "SELECT 1 FROM step_result WHERE instance = ?1 AND ref = ?2") \
 	X(STATEMENT_STEP_RESULT_READ, STEP_RESULT_SELECT " WHERE instance = ?1 AND ref = ?2 AND key IS NOT NULL AND" \
 	  STEP_RESULT_IS_KEPT) \
@@ -82,6 +84,8 @@ int catalog_step_result_put(struct catalog *catalog, const struct step_result *r
 int catalog_step_result_copy(struct catalog *catalog, uint64_t from_instance, uint32_t from_ref, uint64_t instance,
                              uint32_t ref);
 int catalog_step_results_release(struct catalog *catalog, uint64_t instance);
+int catalog_step_warnings_put(struct catalog *catalog, uint64_t instance, uint32_t ref, struct slice lines);
+int catalog_step_warnings_read(struct catalog *catalog, uint64_t instance, uint32_t ref, struct buffer *out);
 
 /* The following return 1, 0 or an ERR_ code. Those that change `row` keep its key, and do not read its parts. */
 int catalog_step_result_exists(struct catalog *catalog, uint64_t instance, uint32_t ref);

@@ -7,11 +7,14 @@
 #include "executor/calls/command_line.h"
 #include "executor/calls/output.h"
 #include "executor/calls/output_files.h"
+#include "executor/calls/path_report.h"
 #include "executor/calls/piped.h"
 #include "executor/calls/prepared.h"
+#include "records/path_check.h"
 #include "workflow/steps/command_words.h"
 #include "workflow/steps/demand.h"
 #include "workflow/steps/outputs.h"
+#include "workflow/steps/path_checks.h"
 #include "workflow/steps/step_key.h"
 
 #include <inttypes.h>
@@ -78,7 +81,7 @@ static int read_value(const struct exec_call *call, struct buffer *scratch, stru
 }
 
 /* Adds the declared outputs to `value`, which is in `scratch` if there is a result file. False: it is a message
- * instead. Warnings are appended to `metadata` as {"warnings": LINES}. */
+ * instead. Warnings are appended to `metadata` as {"warnings": LINES}, beside PATH_REPORT_UNUSED. */
 static bool add_outputs(struct exec_call *call, struct buffer *scratch, struct slice *value, struct buffer *metadata)
 {
 	struct buffer warnings = BUFFER_EMPTY;
@@ -87,10 +90,13 @@ static bool add_outputs(struct exec_call *call, struct buffer *scratch, struct s
 	bool found = output_files_find(buffer_slice(&call->outputs), call->call.directory, buffer_slice(&call->digests),
 	                               secret_values_mask(call->call.secrets), scratch, &warnings);
 	*value = buffer_slice(scratch);
-	if (warnings.size != 0) {
+	bool is_unused = path_report_is_unused(buffer_slice(&call->outputs), call->call.directory);
+	if (warnings.size != 0 || is_unused) {
 		struct json_writer json = {.out = metadata};
 		json_begin_object(&json, NULL);
 		json_write_slice(&json, "warnings", buffer_slice(&warnings));
+		if (is_unused)
+			json_write_bool(&json, PATH_REPORT_UNUSED, true);
 		json_end_object(&json);
 	}
 	buffer_finish(&warnings);
@@ -292,6 +298,8 @@ static int execute(struct exec_call *call, struct error *error)
 		                        (struct prepared_launch){&options.argv, &options.env, isolation}, &arena,
 		                        error);
 	if (result == 0) {
+		outputs = path_checks_add(outputs, call->call.process, args, call->words, &arena);
+		options.argv = path_report_command(outputs, options.argv, &arena);
 		options.env = secret_values_environment(call->call.secrets, options.env, &arena);
 		options.no_core_dumps = call->call.secrets != NULL;
 		options.expendable = true;

@@ -8,6 +8,7 @@
 #include "base/utf8.h"
 #include "base/wildcard.h"
 #include "executor/calls/output.h"
+#include "executor/calls/path_report.h"
 #include "executor/files/file_io.h"
 #include "process/open_outputs.h"
 #include "wire/content.h"
@@ -43,6 +44,7 @@ struct search {
 	struct json_writer json;
 	struct buffer failure;
 	struct buffer warnings;
+	char *stamps; /* This is the rest of the step's report on its paths, once that has been read. */
 };
 
 static int create_stdout(struct slice outputs, const char *directory, struct arena *arena, const char **ret_path,
@@ -74,6 +76,8 @@ static void list_rule(struct slice rule, struct arena *arena, struct buffer *lis
 			list_rule(part, arena, list);
 		return;
 	}
+	if (json_member(rule, SLICE("shared"), &inner))
+		return;
 	if (json_member(rule, SLICE("pattern"), &inner))
 		kind = json_get_bool(rule, "directory") ? OPEN_OUTPUTS_DIRECTORIES : OPEN_OUTPUTS_FILES;
 	else
@@ -317,6 +321,26 @@ static void find_path(struct search *search, struct slice rule)
 	mem_free(whole);
 }
 
+static void find_shared(struct search *search, struct slice rule)
+{
+	struct buffer text = BUFFER_EMPTY;
+	const char *path = json_keep(&search->arena, json_get(rule, "shared"));
+	if (search->stamps == NULL) {
+		path_report_read(search->directory, &text);
+		search->stamps = arena_string(&search->arena, slice_of(buffer_string(&text)));
+		strsep(&search->stamps, "\n");
+		buffer_clear(&text);
+	}
+	const char *stamp = strsep(&search->stamps, "\n");
+	if (search->stamps != NULL && stamp[0] == '\0' && json_get_bool(rule, "optional"))
+		json_write_null(&search->json, NULL);
+	else if (search->stamps != NULL && path_value_write(&text, path, stamp))
+		json_write_raw(&search->json, NULL, buffer_slice(&text));
+	else
+		buffer_format(&search->failure, "the size and time of the output %s were not recorded", path);
+	buffer_finish(&text);
+}
+
 /* A step that an older release has started has no digests. */
 static bool has_changed(const struct search *search, const char *given)
 {
@@ -430,6 +454,8 @@ static void find(struct search *search, struct slice rule, struct slice given)
 		json_end_array(&search->json);
 	} else if (json_member(rule, SLICE("pattern"), &inner)) {
 		find_pattern(search, rule);
+	} else if (json_member(rule, SLICE("shared"), &inner)) {
+		find_shared(search, rule);
 	} else {
 		find_path(search, rule);
 	}

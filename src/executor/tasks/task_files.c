@@ -7,11 +7,13 @@
 #include "executor/calls/attachments.h"
 #include "executor/calls/output.h"
 #include "executor/calls/output_files.h"
+#include "executor/calls/path_report.h"
 #include "executor/calls/workdir.h"
 #include "executor/tasks/allocations_internal.h"
 #include "os/file.h"
 #include "process/launch.h"
 #include "records/namespace.h"
+#include "records/path_check.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -177,6 +179,8 @@ static bool find_outputs(struct task *task, const char *work, struct buffer *val
 	struct buffer *warnings = &files_of(task)->warnings;
 	struct buffer digests = BUFFER_EMPTY;
 	buffer_clear(warnings);
+	if (path_report_is_unused(to_slice(task->order->call->outputs), work))
+		buffer_append_string(warnings, PATH_REPORT_UNUSED "\n");
 	read_digests(task, &digests);
 	bool found = output_files_find(to_slice(task->order->call->outputs), work, buffer_slice(&digests),
 	                               secret_values_mask(task->secrets), value, warnings);

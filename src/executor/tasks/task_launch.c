@@ -4,9 +4,9 @@
 
 #include "base/memory.h"
 #include "executor/calls/output_files.h"
+#include "executor/calls/path_report.h"
 #include "executor/images/health_check.h"
 #include "executor/tasks/task_backup.h"
-#include "workflow/steps/outputs.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -145,6 +145,7 @@ static int execute(struct task *task, struct error *error)
 		task_isolate(task, &how, &arena);
 		if (order->call->is_step)
 			code = task_step_describe(task, &how, &arena, error);
+		how.argv = path_report_command(to_slice(order->call->outputs), how.argv, &arena);
 		how.env = secret_values_environment(task->secrets, how.env, &arena);
 		if (task_is_backup(task))
 			task_backup_describe(options, order, &how, &arena);

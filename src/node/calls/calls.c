@@ -640,6 +640,7 @@ void node_calls_closed(struct node *node, struct call_id call)
 	struct calls *calls = node->calls;
 	struct report *report = calls->reports != NULL ? report_find(node, call) : NULL;
 	activation_closed(node, call);
+	lookups_call_closed(node, call.instance);
 	dispatch_close(calls->dispatch, call);
 	sites_forget(node, call);
 	if (report != NULL) {

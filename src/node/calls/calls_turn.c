@@ -121,6 +121,7 @@ void calls_withdraw(struct node *node, uint64_t instance, uint32_t ref)
 {
 	struct call_id id = {instance, ref, 0};
 	dispatch_withdraw(node->calls->dispatch, instance, ref);
+	lookups_call_closed(node, instance);
 	if (!dispatch_knows(node->calls->dispatch, instance, ref, &id.attempt))
 		return;
 	/* The call was closed after it had been dispatched, but before the log recorded that. The log never does

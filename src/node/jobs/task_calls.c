@@ -13,6 +13,7 @@
 #include "workflow/steps/command_words.h"
 #include "workflow/steps/demand.h"
 #include "workflow/steps/outputs.h"
+#include "workflow/steps/path_checks.h"
 #include "workflow/steps/step_key.h"
 #include "workflow/types/file_layout.h"
 
@@ -94,6 +95,21 @@ static void describe_step(struct node *node, const struct allocation *allocation
 			slice_of(arena_string(arena, running_traceparent(node->machine, call->owner))));
 }
 
+/* The entry point of an image is not known here, so no check can precede it. */
+static void add_path_checks(struct node *node, const struct allocation *allocation, const struct definition *process,
+                            Clusterd__Wire__TaskOrder *order, struct arena *arena)
+{
+	if (order->call == NULL)
+		clusterd__wire__task_call__init(order->call = arena_alloc(arena, sizeof *order->call));
+	if (!slice_is(to_slice(order->argv[0]), IMAGE_ENTRY_POINT))
+		order->call->outputs = to_bytes(
+			path_checks_add(to_slice(order->call->outputs), process, text_slice(allocation->job->args),
+		                        machine_job_word_form(node->machine, allocation->job), arena));
+	else if (shape_has_path(process->argument_files))
+		order->call->failure = bytes_of(
+			"a job that takes a Path cannot use the entry point of its image; set `exec`");
+}
+
 void task_order_complete(struct node *node, const struct allocation *allocation, Clusterd__Wire__TaskOrder *order,
                          struct arena *arena)
 {
@@ -107,6 +123,8 @@ void task_order_complete(struct node *node, const struct allocation *allocation,
 		add_inputs(allocation, order, arena);
 	const struct call *call = call_of(node, allocation);
 	const struct definition *process = call != NULL ? call->process : allocation->definition->job->step_of;
+	if (process == NULL && has_inputs && shape_has_path(allocation->definition->argument_files))
+		add_path_checks(node, allocation, allocation->definition, order, arena);
 	if (process == NULL)
 		return;
 	if (order->call == NULL)
@@ -114,6 +132,8 @@ void task_order_complete(struct node *node, const struct allocation *allocation,
 	Clusterd__Wire__TaskCall *packed = order->call;
 	if (packed->is_step)
 		describe_step(node, allocation, call, packed, arena);
+	if (machine_version(node->machine) >= FEATURE_SHARED_PATHS && allocation->job->args != NULL)
+		add_path_checks(node, allocation, process, order, arena);
 	packed->instance = allocation->job->call.of.instance;
 	packed->ref = (uint32_t)allocation->job->call.of.ref;
 	packed->attempt = attempt_number(allocation_call_attempt(allocation));

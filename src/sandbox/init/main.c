@@ -5,6 +5,7 @@
  *
  * It is a static program of its own, so that it starts quickly and in any root. The daemon contains a copy. */
 #include "base/memory.h"
+#include "records/path_check.h"
 #include "records/root_daemon.h"
 #include "process/command_processes.h"
 #include "process/launch.h"
@@ -294,6 +295,8 @@ int main(int argc, char **argv)
 	static struct init init = {.user_watch = -1};
 	int descriptors[INIT_DESCRIPTORS];
 	sigset_t all;
+	if (argc > 2 && strcmp(argv[0], PATH_CHECK_PROGRAM) == 0)
+		return path_check_main(argv);
 	sigfillset(&all);
 	sigprocmask(SIG_SETMASK, &all, NULL);
 	prctl(PR_SET_NAME, INIT_NAME);

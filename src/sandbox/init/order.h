@@ -63,6 +63,9 @@ int account_become(const struct account *account);
 int account_confine(const struct account *account);
 int capabilities_set(uint32_t effective, uint32_t permitted);
 
+/* path_check.c; init runs this if it is started as PATH_CHECK_PROGRAM. */
+int path_check_main(char **argv);
+
 /* Added to the number of a signal on the channel if it stops a task, whose supervisor kills it after its grace period. */
 #define INIT_SIGNAL_STOPS 0x100
 

@@ -9,8 +9,9 @@
 #define SHEET_VALUE_MAX (16U << 20)
 
 struct sheet_paths {
-	/* Checks a path that the sheet has for a File or Directory, and appends the JSON that replaces it. */
-	int (*resolve)(void *context, const char *path, bool is_directory, struct buffer *out, struct error *error);
+	/* Checks a path that the sheet has for a File, Directory or Path, and appends the JSON that replaces it. */
+	int (*resolve)(void *context, const char *path, const struct type *type, struct buffer *out,
+	               struct error *error);
 	void *context;
 };
 

@@ -185,7 +185,8 @@ struct resolution {
 	struct error *error;
 };
 
-static int replace_path(const struct resolution *resolution, struct slice value, bool is_directory, struct buffer *out)
+static int replace_path(const struct resolution *resolution, struct slice value, const struct type *type,
+                        struct buffer *out)
 {
 	const struct sheet_paths *paths = resolution->paths;
 	struct buffer path = BUFFER_EMPTY;
@@ -195,8 +196,10 @@ static int replace_path(const struct resolution *resolution, struct slice value,
 	if (json_kind(value) != JSON_STRING)
 		buffer_append_slice(out, value);
 	else if (paths != NULL)
-		code = paths->resolve(paths->context, json_text(value, &path), is_directory, out, resolution->error);
-	else if (is_directory)
+		code = paths->resolve(paths->context, json_text(value, &path), type, out, resolution->error);
+	else if (type == &path_type)
+		path_value_write(out, "/path", "0 0");
+	else if (type == &directory_type)
 		buffer_append_string(out, "{\"name\":\"directory\",\"files\":[],\"empty\":[]}");
 	else
 		file_value_write(out, SLICE("file"), &file);
@@ -209,19 +212,29 @@ static int replace_path(const struct resolution *resolution, struct slice value,
 
 static int replace_file(void *resolution, struct slice value, struct buffer *out)
 {
-	return replace_path(resolution, value, false, out);
+	return replace_path(resolution, value, &file_type, out);
 }
 
 static int replace_directory(void *resolution, struct slice value, struct buffer *out)
 {
-	return replace_path(resolution, value, true, out);
+	return replace_path(resolution, value, &directory_type, out);
+}
+
+static int replace_shared(void *resolution, struct slice value, struct buffer *out)
+{
+	return replace_path(resolution, value, &path_type, out);
 }
 
 static int replace_paths(const struct type *type, struct slice json, struct resolution resolution, struct buffer *out)
 {
 	struct buffer shape = BUFFER_EMPTY;
 	file_shape_of(type, &shape);
-	int code = stored_values_map(buffer_slice(&shape), json, replace_file, replace_directory, &resolution, out);
+	struct buffer shared = BUFFER_EMPTY;
+	int code = path_values_map(buffer_slice(&shape), json, replace_shared, &resolution, &shared);
+	if (code == 0)
+		code = stored_values_map(buffer_slice(&shape), buffer_slice(&shared), replace_file, replace_directory,
+		                         &resolution, out);
+	buffer_finish(&shared);
 	buffer_finish(&shape);
 	return code;
 }

@@ -15,6 +15,8 @@ static void check_import(struct checker *checker, const struct syntax_file *file
 		return;
 	if (type == &file_type)
 		check_needs_version(checker, FEATURE_IMPORTS, import, "`import`");
+	else if (type == &path_type)
+		check_needs_version(checker, FEATURE_SHARED_PATHS, import, "`import Path`");
 	else
 		check_needs_version(checker, FEATURE_DIRECTORIES, import, "`import Directory`");
 	for (uint32_t i = 0; i < file->declaration_count; i++) {
@@ -32,18 +34,20 @@ void check_imports(struct checker *checker, const struct syntax *syntax)
 	for (size_t i = 0; i < syntax->file_count; i++) {
 		check_import(checker, &syntax->files[i], syntax->files[i].file_import, &file_type);
 		check_import(checker, &syntax->files[i], syntax->files[i].directory_import, &directory_type);
+		check_import(checker, &syntax->files[i], syntax->files[i].path_import, &path_type);
 	}
 }
 
 const struct type *check_imported(const struct checker *checker, const struct syntax_type *name)
 {
-	bool directory = slice_equal(name->name, directory_type.name);
-	if (checker->syntax == NULL || (!directory && !slice_equal(name->name, file_type.name)))
-		return NULL;
-	for (size_t i = 0; i < checker->syntax->file_count; i++) {
+	const struct type *const types[] = {&file_type, &directory_type, &path_type};
+	for (size_t i = 0; checker->syntax != NULL && i < checker->syntax->file_count; i++) {
 		const struct syntax_file *file = &checker->syntax->files[i];
-		if ((directory ? file->directory_import : file->file_import).source == name->span.source)
-			return directory ? &directory_type : &file_type;
+		const struct span *const imports[] = {&file->file_import, &file->directory_import, &file->path_import};
+		for (size_t k = 0; k < sizeof types / sizeof(void *); k++) {
+			if (slice_equal(name->name, types[k]->name) && imports[k]->source == name->span.source)
+				return types[k];
+		}
 	}
 	return NULL;
 }

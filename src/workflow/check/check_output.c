@@ -78,6 +78,10 @@ static bool take_path(const struct setting_context *context, const struct type *
 		diagnostics_warning(context->checker->diagnostics, value->span,
 		                    "`*` is part of this name; only a list takes a pattern");
 	rule->is_directory = !type_is_file(stored);
+	rule->is_shared = type_is_path(stored);
+	if (rule->is_shared && rule->kind == OUTPUT_PATTERN)
+		return REFUSE(context, value->span,
+		              "a Path takes no pattern; list the paths, or return their directory");
 	rule->words = arena_alloc(&context->checker->unit->arena,
 	                          (1 + (is_format ? value->expr->operation.count : 0)) * sizeof *rule->words);
 	if (rule->kind == OUTPUT_PATTERN && is_format)
@@ -89,6 +93,9 @@ static bool take_path(const struct setting_context *context, const struct type *
 		return REFUSE(context, value->span, "a %.*s takes one path, such as \"out\"", SLICE_ARGS(stored->name));
 	if (!take_word(context, value, rule))
 		return false;
+	if (is_string && rule->is_shared)
+		return (rule->words[0].literal.size > 1 && rule->words[0].literal.data[0] == '/') ||
+		       REFUSE(context, value->span, "a Path needs an absolute path on a shared disk");
 	if (is_string && outputs_normal_path(rule->words[0].literal).size == 0)
 		return REFUSE(context, value->span, "an output must be a path inside the working directory");
 	return true;
@@ -208,11 +215,36 @@ static const char *find_conflict(struct checker *checker, const struct process_s
 	return NULL;
 }
 
+/* Only the start of a command can compare a Path, and only its end can describe one. */
+static void check_paths(const struct setting_context *context)
+{
+	const struct definition *process = context->definition;
+	const struct syntax_setting *pool = settings_get(context, "pool"), *printed = settings_get(context, "stdout");
+	struct buffer shape = BUFFER_EMPTY;
+	for (uint32_t i = 0; pool != NULL && i < process->param_count; i++) {
+		buffer_clear(&shape);
+		file_shape_of(process->params[i].type, &shape);
+		if (shape_has_path(buffer_slice(&shape)))
+			diagnostics_error(
+				context->checker->diagnostics, pool->key.span,
+				"a pool cannot take a Path, because it is not checked for each call; use `exec`");
+	}
+	if (printed != NULL && process->settings.stdout_form != STDOUT_JSON && process->result != NULL) {
+		buffer_clear(&shape);
+		file_shape_of(process->result, &shape);
+		if (shape_has_path(buffer_slice(&shape)))
+			diagnostics_error(context->checker->diagnostics, printed->key.span,
+			                  "a step cannot print a Path; name it in `output`");
+	}
+	buffer_finish(&shape);
+}
+
 void process_check_output(const struct setting_context *context)
 {
 	/* A variant may have inherited `output`, so the error goes to the first of these that it sets. */
 	static const char *const causes[] = {"output", "stdout", "result", "pool", "job"};
 	struct diagnostics *diagnostics = context->checker->diagnostics;
+	check_paths(context);
 	const char *conflict = find_conflict(context->checker, &context->definition->settings);
 	for (size_t i = 0; i < sizeof causes / sizeof *causes && conflict != NULL && diagnostics->error_count == 0;
 	     i++) {

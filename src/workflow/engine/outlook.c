@@ -117,3 +117,58 @@ void outlook_of_instance(const struct instance *instance, outlook_visitor *visit
 	follow_scope(&outlook, &instance->root);
 	follow_blocks(&outlook);
 }
+
+struct value_visitor {
+	void (*visit)(void *context, struct slice json);
+	void *context;
+};
+
+/* The parts of an object are the cells of a place, so they are visited there. */
+static void visit_value(const struct value_visitor *visitor, struct value value)
+{
+	if (value_as_object(value) == NULL)
+		visitor->visit(visitor->context, value_slice(value));
+}
+
+static void visit_undo(const struct value_visitor *visitor, const struct undo *undo)
+{
+	for (uint32_t i = 0; undo != NULL && i < undo->program->param_count; i++)
+		visit_value(visitor, undo->args[i]);
+}
+
+static void visit_values(const struct value_visitor *visitor, const struct scope *scope)
+{
+	struct place *place;
+	const struct task *task;
+	const struct undo *undo;
+	const struct scope *inner;
+	TAILQ_FOREACH (place, &scope->places, link) {
+		for (const struct cell *cell = place_cells(place); cell < place_cells(place) + place->cell_count;
+		     cell++) {
+			if (cell->state == CELL_SENT)
+				visit_value(visitor, cell->value);
+		}
+	}
+	TAILQ_FOREACH (task, &scope->tasks, link) {
+		if (task->term->kind == TERM_EACH && task->each != NULL && task->each->next < task->each->count)
+			visit_value(visitor, task->each->list);
+		if (!term_has_scopes(task->term))
+			continue;
+		for (uint32_t i = 0; i < task->group->input_count; i++) {
+			if (task->group->inputs[i].state == INPUT_TAKEN)
+				visit_value(visitor, task->group->inputs[i].value);
+		}
+		TAILQ_FOREACH (inner, &task->group->scopes, sibling)
+			visit_values(visitor, inner);
+	}
+	visit_undo(visitor, scope->undo);
+	TAILQ_FOREACH (undo, &scope->undos, link)
+		visit_undo(visitor, undo);
+	if (scope->undoing != NULL)
+		visit_values(visitor, scope->undoing);
+}
+
+void outlook_of_values(const struct instance *instance, void (*visit)(void *context, struct slice json), void *context)
+{
+	visit_values(&(struct value_visitor){visit, context}, &instance->root);
+}

@@ -11,5 +11,7 @@ typedef void outlook_visitor(void *context, const struct definition *process, bo
 void outlook_of_workflow(const struct definition *workflow, outlook_visitor *visit, void *context);
 /* Leaves out the open calls. */
 void outlook_of_instance(const struct instance *instance, outlook_visitor *visit, void *context);
+/* Visits the JSON of every value that the instance may still use. A value with parts may be visited part by part. */
+void outlook_of_values(const struct instance *instance, void (*visit)(void *context, struct slice json), void *context);
 
 #endif

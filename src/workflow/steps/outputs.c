@@ -58,6 +58,15 @@ static int write_path(struct evaluation *evaluation, const struct output_rule *r
 	buffer_finish(&text);
 	if (code != 0)
 		return error_prefix(evaluation->error, "`output`");
+	if (rule->is_shared) {
+		json_write_string(&evaluation->json, "shared", path);
+		json_write_bool(&evaluation->json, "optional", rule->is_optional);
+		return path[0] == '/' && path[strlen(path) - 1] != '/'
+		               ? 0
+		               : error_set(evaluation->error, ERR_INVALID,
+		                           "the output \"%.200s\" is a Path, so it must be absolute and end in a name",
+		                           path);
+	}
 	evaluation->last_path = outputs_normal_path(slice_of(path));
 	if (evaluation->last_path.size == 0)
 		return error_set(evaluation->error, ERR_INVALID,

@@ -3,7 +3,8 @@
  *
  *	{"result": RULE, "stdout": PATH, "attached": [PATH]}
  *
- * A RULE is {"members": {NAME: RULE}}, {"items": [RULE]}, or {"path" or "pattern", "directory", "optional"}. "stdout" is
+ * A RULE is {"members": {NAME: RULE}}, {"items": [RULE]}, {"path" or "pattern", "directory", "optional"}, or
+ * {"shared", "optional"} with the absolute path of a Path. path_checks.h adds a further member. "stdout" is
  * present with `stdout = file`. A process that prints the paths of its files has only {"prints_paths": true}.
  * executor/calls/output_files.h looks for the files. */
 #ifndef CLUSTERD_WORKFLOW_OUTPUTS_H
@@ -17,6 +18,7 @@ struct output_rule {
 	enum output_kind kind;
 	struct slice name; /* of the record's member that the rule is for */
 	bool is_directory, is_optional;
+	bool is_shared;             /* The result is a Path. */
 	struct command_word *words; /* joined, they give the path or pattern */
 	uint32_t word_count;
 	struct output_rule *parts; /* the members or items */

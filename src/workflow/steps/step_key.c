@@ -139,7 +139,7 @@ bool step_arguments_have_location(const struct definition *process, struct slice
 	struct buffer rest = BUFFER_EMPTY;
 	struct buffer text = BUFFER_EMPTY;
 	bool found = false;
-	stored_values_map(process->argument_files, args, leave_out, leave_out, NULL, &rest);
+	all_file_values_map(process->argument_files, args, leave_out, leave_out, NULL, &rest);
 	const char *end = rest.data + rest.size;
 	for (const char *at = rest.data; !found && (at = memchr(at, '"', (size_t)(end - at))) != NULL;) {
 		const char *after = json_skip_value(at, end);
@@ -368,6 +368,15 @@ static bool compute(const struct step_key_input *input, struct buffer *host_path
 bool step_key_compute(const struct step_key_input *input, struct step_key *ret_key)
 {
 	return compute(input, NULL, false, ret_key);
+}
+
+void step_key_mark_checked(struct step_key *key)
+{
+	unsigned char digest[SHA256_DIGEST_LENGTH];
+	if (SHA256((const unsigned char *)key->hash, STEP_KEY_DIGITS, digest) == NULL)
+		abort(); /* Only a lack of memory can cause this. */
+	hex_encode(digest, sizeof digest, key->hash);
+	key->written_hash[0] = '\0';
 }
 
 /* A variable that cannot be evaluated makes the step fail before the hash is used. */

@@ -45,6 +45,8 @@ bool step_key_compute(const struct step_key_input *input, struct step_key *ret_k
  * `files`, `env`, the image, the user and the sandbox, all of which are in the call's key too. */
 const char *step_prepare_hash(const struct definition *process, struct slice args, enum word_form form,
                               struct arena *arena);
+/* Turns a key into that of a result whose node has found that no word of the command names a file. */
+void step_key_mark_checked(struct step_key *key);
 /* Appends the names of the parts in which two keys differ, such as "command, attached files". */
 void step_key_differences(struct slice parts, struct slice other_parts, struct buffer *out);
 /* Appends the paths of the attached files that only one version of a process has, or whose contents differ. */
@@ -73,7 +75,8 @@ static inline bool step_has_keys(const struct definition *process)
 /* Whether a text in the arguments has an absolute path or a URL, whose content is not in the key. */
 bool step_arguments_have_location(const struct definition *process, struct slice args);
 /* Appends the first word that looks like a path on the host in the evaluated arguments of the command, or in its `env`.
- * With `checks_program`, the command's first word is examined last. The word is only for a warning. */
+ * With `checks_program`, the command's first word is examined last. Only the events `reused` in the logs of releases
+ * 0.9 and 0.10 have this word. */
 void step_find_host_path(const struct step_key_input *input, bool checks_program, struct buffer *out);
 
 #endif

@@ -159,10 +159,20 @@ static int write_path(void *context, struct slice value, struct buffer *out)
 	return 0;
 }
 
+static int write_shared_path(void *context, struct slice value, struct buffer *out)
+{
+	struct slice path = value;
+	(void)context;
+	if (json_kind(value) == JSON_OBJECT)
+		json_member(value, SLICE("path"), &path);
+	buffer_append_slice(out, path);
+	return 0;
+}
+
 void file_inputs_as_paths(struct slice shape, struct slice json, struct buffer *out)
 {
 	const char *prefix = "";
-	stored_values_map(shape, json, write_path, write_path, &prefix, out);
+	all_file_values_map(shape, json, write_path, write_shared_path, &prefix, out);
 }
 
 bool file_inputs_of_type(const struct type *type, struct slice json, struct buffer *out)
@@ -179,7 +189,8 @@ bool file_inputs_of_type(const struct type *type, struct slice json, struct buff
 void file_values_as_paths(struct slice shape, struct slice json, const char *prefix, struct buffer *out)
 {
 	struct arena arena = {0};
-	stored_values_map(shape, file_inputs_arrange(shape, json, &arena), write_path, write_path, &prefix, out);
+	all_file_values_map(shape, file_inputs_arrange(shape, json, &arena), write_path, write_shared_path, &prefix,
+	                    out);
 	arena_finish(&arena);
 }
 

@@ -1,7 +1,7 @@
 /* File values, and the shapes that locate them in JSON. */
 #include "workflow/types/file_value.h"
 
-#include "base/json.h"
+#include "base/json_reader.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/path.h"
@@ -42,13 +42,22 @@ static struct type_member directory_members[] = {
 const struct type directory_type = {
 	.kind = TYPE_RECORD, .name = {"Directory", 9}, .members = directory_members, .member_count = 3};
 
+static struct type_member path_members[] = {
+	{.name = {"path", 4}, .type = &text_type},
+	{.name = {"name", 4}, .type = &text_type},
+	{.name = {"size", 4}, .type = &number_type},
+	{.name = {"modified", 8}, .type = &text_type},
+	{.name = {"listing", 7}, .type = &text_type, .has_default = true, .default_json = {"\"\"", 2}},
+};
+const struct type path_type = {.kind = TYPE_RECORD, .name = {"Path", 4}, .members = path_members, .member_count = 5};
+
 /* ---- Shapes ---- */
 
 static bool has_file(const struct type *type)
 {
 	if (type == NULL)
 		return false;
-	bool found = type_is_file(type) || has_file(type->parts[0]) || has_file(type->parts[1]);
+	bool found = type_is_file(type) || type_is_path(type) || has_file(type->parts[0]) || has_file(type->parts[1]);
 	for (uint32_t i = 0; i < type->member_count && !found; i++)
 		found = has_file(type->members[i].type);
 	return found;
@@ -62,6 +71,8 @@ static void write_shape(struct json_writer *json, const char *key, const struct 
 		write_shape(json, key, type->parts[0]);
 	} else if (type_is_file(type)) {
 		json_write_bool(json, key, true);
+	} else if (type_is_path(type)) {
+		json_write_string(json, key, "path");
 	} else if (type->kind == TYPE_LIST || type->kind == TYPE_PAIR) {
 		json_begin_array(json, key);
 		write_shape(json, NULL, type->parts[0]);
@@ -122,6 +133,7 @@ void file_shapes_set(struct definition *definition, struct arena *arena)
 struct walk {
 	file_visitor *visit;
 	file_visitor *visit_directory; /* NULL: the walk goes into directories */
+	file_visitor *visit_path;
 	void *context;
 	struct buffer *out;
 	const char *copied; /* the JSON before this is in `out` */
@@ -167,10 +179,19 @@ bool shape_is_directory(struct slice shape)
 	       json_kind(mark) == JSON_FALSE;
 }
 
+bool shape_has_path(struct slice shape)
+{
+	JSON_EACH (part, shape) {
+		if (shape_has_path(part))
+			return true;
+	}
+	return shape.size != 0 && json_kind(shape) == JSON_STRING;
+}
+
 static int walk_value(struct walk *walk, struct slice shape, struct slice value)
 {
 	enum json_kind kind = json_kind(shape);
-	file_visitor *visit = kind == JSON_TRUE ? walk->visit : NULL;
+	file_visitor *visit = kind == JSON_TRUE ? walk->visit : kind == JSON_STRING ? walk->visit_path : NULL;
 	if (walk->visit_directory != NULL && shape_is_directory(shape))
 		visit = walk->visit_directory;
 	if (visit != NULL && json_kind(value) != JSON_NULL) {
@@ -186,6 +207,19 @@ static int walk_value(struct walk *walk, struct slice shape, struct slice value)
 	                             : 0;
 }
 
+static int walk_all(struct walk walk, struct slice shape, struct slice json, void *context, struct buffer *out)
+{
+	json = json_trim(json);
+	walk.context = context;
+	walk.out = out;
+	walk.copied = json.data;
+	int code = shape.size != 0 ? walk_value(&walk, shape, json) : 0;
+	if (code == 0 && out != NULL)
+		buffer_append(out, walk.copied, (size_t)(json.data + json.size - walk.copied));
+	buffer_finish(&walk.key);
+	return code;
+}
+
 int file_values_map(struct slice shape, struct slice json, file_visitor *visit, void *context, struct buffer *out)
 {
 	return stored_values_map(shape, json, visit, NULL, context, out);
@@ -194,17 +228,20 @@ int file_values_map(struct slice shape, struct slice json, file_visitor *visit, 
 int stored_values_map(struct slice shape, struct slice json, file_visitor *visit_file, file_visitor *visit_directory,
                       void *context, struct buffer *out)
 {
-	json = json_trim(json);
-	struct walk walk = {.visit = visit_file,
-	                    .visit_directory = visit_directory,
-	                    .context = context,
-	                    .out = out,
-	                    .copied = json.data};
-	int code = shape.size != 0 ? walk_value(&walk, shape, json) : 0;
-	if (code == 0 && out != NULL)
-		buffer_append(out, walk.copied, (size_t)(json.data + json.size - walk.copied));
-	buffer_finish(&walk.key);
-	return code;
+	return walk_all((struct walk){.visit = visit_file, .visit_directory = visit_directory}, shape, json, context,
+	                out);
+}
+
+int all_file_values_map(struct slice shape, struct slice json, file_visitor *visit, file_visitor *visit_path,
+                        void *context, struct buffer *out)
+{
+	return walk_all((struct walk){.visit = visit, .visit_directory = visit, .visit_path = visit_path}, shape, json,
+	                context, out);
+}
+
+int path_values_map(struct slice shape, struct slice json, file_visitor *visit, void *context, struct buffer *out)
+{
+	return all_file_values_map(shape, json, NULL, visit, context, out);
 }
 
 /* ---- Values ---- */
@@ -285,6 +322,26 @@ void file_value_write_mode(struct buffer *out, struct slice name, const struct f
 	if (normal_mode(mode) != FILE_MODE_USUAL)
 		json_write_string(&json, "mode", octal);
 	json_end_object(&json);
+}
+
+bool path_value_write(struct buffer *out, const char *path, const char *stamp)
+{
+	struct slice size = {stamp, strspn(stamp, "0123456789")};
+	const char *time = stamp + size.size + (stamp[size.size] == ' ');
+	struct slice modified = {time, strspn(time, "-.0123456789")};
+	const char *listing = time + modified.size + (time[modified.size] == ' ');
+	struct json_writer json = {.out = out};
+	if (path[0] != '/' || json_check(size, NULL) != 0 || modified.size == 0 ||
+	    listing[strspn(listing, "0123456789abcdef")] != '\0')
+		return false;
+	json_begin_object(&json, NULL);
+	json_write_string(&json, "path", path);
+	json_write_string(&json, "name", strrchr(path, '/') + 1);
+	json_write_raw(&json, "size", size);
+	json_write_slice(&json, "modified", modified);
+	json_write_string(&json, "listing", listing);
+	json_end_object(&json);
+	return true;
 }
 
 static int drop_mode(void *context, struct slice value, struct buffer *out)

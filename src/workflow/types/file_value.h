@@ -5,7 +5,10 @@
  * A *shape* says where the values of a type contain Files, so that a node or client needs no types to find them. It is
  * JSON: true for a File, null for no File, [S] for a list, [S, S] for a pair, and {"key": S} for a record, a sum, a
  * choice, or the arguments of a definition. The shape of a type without any File is the empty text. That of a
- * Directory is a record's, marked by "name": false. */
+ * Directory is a record's, marked by "name": false.
+ *
+ * A Path is the record {"path", "name", "size", "modified", "listing"}, which describes a file or directory on a shared
+ * disk (process/path_stamp.h). Nothing of it is stored. Its shape is the string "path". */
 #ifndef CLUSTERD_WORKFLOW_FILE_VALUE_H
 #define CLUSTERD_WORKFLOW_FILE_VALUE_H
 
@@ -32,8 +35,9 @@ struct file_ids {
 
 extern const struct type file_type;
 extern const struct type directory_type;
+extern const struct type path_type;
 
-/* A File or a Directory. */
+/* A File, a Directory or a Path. People and commands name each of them by a path. */
 static inline bool type_is_stored(const struct type *type)
 {
 	return type->kind == TYPE_RECORD && type->name.size != 0;
@@ -42,6 +46,11 @@ static inline bool type_is_stored(const struct type *type)
 static inline bool type_is_file(const struct type *type)
 {
 	return type_is_stored(type) && slice_is(type->name, "File");
+}
+
+static inline bool type_is_path(const struct type *type)
+{
+	return type_is_stored(type) && slice_is(type->name, "Path");
 }
 
 /* Appends the shape of a type. */
@@ -59,7 +68,15 @@ int file_values_map(struct slice shape, struct slice json, file_visitor *visit, 
 int stored_values_map(struct slice shape, struct slice json, file_visitor *visit_file, file_visitor *visit_directory,
                       void *context, struct buffer *out);
 
+/* These do the same with one visitor for Files and Directories and one for Paths, and only for each Path. */
+int all_file_values_map(struct slice shape, struct slice json, file_visitor *visit, file_visitor *visit_path,
+                        void *context, struct buffer *out);
+int path_values_map(struct slice shape, struct slice json, file_visitor *visit, void *context, struct buffer *out);
+
 bool shape_is_directory(struct slice shape);
+bool shape_has_path(struct slice shape);
+/* `stamp` is "SIZE MODIFIED LISTING", as path_stamp_take writes it. False: it is not, and nothing is appended. */
+bool path_value_write(struct buffer *out, const char *path, const char *stamp);
 
 /* One component of a path: not empty, ".", ".." or too long, and UTF-8. */
 bool file_name_is_valid(struct slice name);

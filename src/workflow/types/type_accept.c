@@ -568,7 +568,7 @@ static int accept_value(struct acceptance *acceptance, const struct type *type, 
 	case TYPE_LIST:
 		return accept_list(acceptance, type, place);
 	case TYPE_RECORD:
-		if (!type_is_stored(type))
+		if (!type_is_stored(type) || type_is_path(type))
 			return accept_record(acceptance, type, place);
 		if (type == &loose_file_type)
 			return accept_loose_file(acceptance, type, place);

@@ -14,7 +14,8 @@ for user in daemon bin root; do
 	cat >$user.flow <<END
 import File
 process Align(reads: File) -> File { retries = 0  output = "out"
-  exec = ["sh", "-c", "echo log of $user >&2; test -e $work/$user.ready && echo code of $user as \$(id -un) with \$(cat \$0) >out", reads] }
+  exec = ["sh", "-c", "echo log of $user >&2; test -e \${1#hidden}.ready && echo code of $user as \$(id -un) with \$(cat \$0) >out", reads,
+    "hidden$work/$user"] }
 process Count() -> Text { cpu = 0.1  exec = ["id", "-un"]  stdout = text  retries = 0 }
 workflow Main(reads: File) -> File { Align(reads) }
 workflow Large() -> Text { Count() }
@@ -34,6 +35,21 @@ has "its logs can be read" "$(as daemon workflow logs mine)" "log of daemon"
 rm daemon.ready
 as daemon run daemon.flow -p Main --resume reads.txt >out || fail "--resume runs the step again: $(cat out)"
 has "a step with resources runs as its user too" "$(as bin run bin.flow -p Large)" '"bin"'
+
+mkdir -m 700 private && echo genome >private/genome && chown -R bin private
+cat >paths.flow <<'END'
+import File
+import Path
+process Read(genome: Path) -> File { exec = ["cat", genome]  stdout = file  output = "copy"  retries = 0 }
+process Fail(copy: File) -> File { exec = ["false"]  retries = 0 }
+workflow Paths(genome: Path) -> File { Fail(Read(genome)) }
+END
+as bin run paths.flow private/genome --output-dir paths >out
+has "a failed run names its partial results" "$(cat out)" "are in paths/partial"
+same "a person's step reads that person's Path, and its result survives a failure" "$(cat paths/partial/Read/genome/copy)" genome
+for path in private/genome "{\"path\": \"$work/private/"{genome,absent}'", "name": "a", "size": 1, "modified": "1"}'; do
+	has "another's step learns nothing of $path" "$(as daemon run paths.flow "$path")" ": Permission denied; it must be"
+done
 
 id=$(sql "SELECT id FROM pi_instance WHERE key = 'user-daemon~mine'")
 has "another person cannot read it" "$(as bin workflow logs "$id")" "$id"

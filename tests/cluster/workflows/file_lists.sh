@@ -80,28 +80,30 @@ for words in 'books other' '[bo]*[sr]/' '--set folders=[bo]*[sr]'; do
 	same "a list of directories takes $words" "$(result Folders "${list[@]}")" '["books","other"]'
 done
 
-mkdir raw && printf 'good\nbad\n' >raw/out && echo taken >raw/out.old
-has "a download over an input warns" "$(result Main raw/out --output-dir raw)" "is kept as raw/out.old-2"
-same "and loses nothing" "$(cat raw/out raw/out.old raw/out.old-2 | xargs)" "good taken good bad"
+mkdir -p raw/.clusterd-old && printf 'good\nbad\n' >raw/out && echo taken >raw/.clusterd-old/out
+has "a download over an input warns" "$(result Main raw/out --output-dir raw)" "is kept as raw/.clusterd-old/out-2"
+same "and loses nothing" "$(cat raw/out raw/.clusterd-old/out raw/.clusterd-old/out-2 | xargs)" "good taken good bad"
 result Main raw/out --output-dir raw >/dev/null
 result Main ./7 --output-dir raw >/dev/null
-same "an equal input, or another file, is simply replaced" "$(files raw)" "./out ./out.old ./out.old-2"
+same "an equal input, or another file, is simply replaced" "$(files raw)" "./.clusterd-old/out ./.clusterd-old/out-2 ./out"
 chmod 444 raw/out
 result Main ./8 --output-dir raw >/dev/null
-same "a read-only file is kept" "$(cat raw/out raw/out.old-3 | xargs)" "8 7"
+same "a read-only file is kept" "$(cat raw/out raw/.clusterd-old/out-3 | xargs)" "8 7"
 mkdir later && printf 'fine\nbad\n' >later/out && result Main later/out --key later >/dev/null
-has "a later download knows the inputs too" "$(ctl workflow wait later --output-dir later 2>&1)" "is kept as later/out.old"
+has "a later download knows the inputs too" "$(ctl workflow wait later --output-dir later 2>&1)" "is kept as later/.clusterd-old/out"
 echo other >later/out && ctl workflow wait later --output-dir later >/dev/null
-same "and keeps nothing else" "$(cat later/* | xargs)" "fine fine bad"
+same "and keeps nothing else" "$(cat later/out later/.clusterd-old/* | xargs)" "fine fine bad"
 mkdir -p tree/deep && printf 'fine\nbad\n' >tree/deep/out && result Inside tree --key inside >/dev/null
 ctl workflow wait inside --output-dir tree/deep >/dev/null 2>&1
-same "it also keeps a file of a Directory argument" "$(cat tree/deep/out tree/deep/out.old | xargs)" "fine fine bad"
+same "it also keeps a file of a Directory argument" "$(cat tree/deep/out tree/deep/.clusterd-old/out | xargs)" "fine fine bad"
+result Inside tree --key again >/dev/null
+same "which the next upload leaves out" "$(sql "SELECT json_array_length(args, '\$.' || (SELECT key FROM json_each(args)) || '.files') FROM pi_instance WHERE key = 'again'")" 1
 
 echo bad | tee books/a.txt >books/b.txt
 output=$(ctl run lists.flow books/*.txt --keep-going --key partly --output-dir none 2>&1)
-has "a failure says how to get the files" "$output" "nothing was downloaded, because there is no result; \`clusterctl file list"
-has "and that equal files are listed once" "$output" "equal files once"
-has "and that list has those of the finished step" "$(ctl file list partly | grep -w out)" "$(sha256sum <books/é.txt | cut -c 1-64)"
+has "a failure downloads what has finished" "$output" "the files of 1 finished step are in none/partial"
+same "by process and item" "$(files none)" "./partial/Check/é.txt/out"
+has "the list has the file of the finished step" "$(ctl file list partly | grep -w out)" "$(sha256sum <books/é.txt | cut -c 1-64)"
 for ref in 1 2; do has "--keep-going names failure $ref" "$output" "Check (call $ref) failed: exit code 1"; done
 echo A >books/a.txt && echo B >books/b.txt
 has "--resume has only the failed steps to do" "$(ctl run lists.flow books/*.txt --resume 2>&1)" "1 of 3 steps were reused"

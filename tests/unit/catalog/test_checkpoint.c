@@ -298,7 +298,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"UPDATE job SET retried_by = 2",
 		"UPDATE job SET started_by = 'a'",
 		"INSERT INTO incomplete_task VALUES (1, 0, 0, NULL)",
-		"INSERT INTO step_result VALUES (1, 1, NULL, NULL, 1, 1, 1)",
+		"INSERT INTO step_result VALUES (1, 1, NULL, NULL, 1, 1, 1, NULL)",
 		"INSERT INTO outdated_result VALUES ('k', 'W', 1, 1)",
 		"INSERT INTO rerun VALUES ('W', 'P', 1)",
 		"INSERT INTO pi_usage VALUES (1, 1, 1, 0, NULL, NULL, 1, 1)",

@@ -138,16 +138,15 @@ static void copy_outlives_its_source_but_is_no_younger(void **state)
 static void late_hit_is_a_miss_that_uses_no_retry(void **state)
 {
 	struct machine_fixture *fixture = *state;
-	for (int releases = 0; releases < 2; releases++) {
-		uint64_t origin = computes(fixture, "One");
-		uint64_t instance = starts_with(fixture, "One", RESUME);
-		Log__Returned hit = looks_up(fixture, instance, 1);
-		assert_int_equal(hit.reused_instance, origin);
-		controls(fixture, origin, releases ? CONTROL_RELEASE_FILES : CONTROL_DELETE);
-		results(fixture, instance, &hit, 1);
-		assert_tells(fixture, "SELECT state, attempts FROM pi_call ORDER BY instance DESC LIMIT 1", "ready|0");
-		assert_tells(fixture, KEYS, "0");
-	}
+	uint64_t origin = computes(fixture, "One");
+	uint64_t instance = starts_with(fixture, "One", RESUME);
+	controls(fixture, origin, CONTROL_RELEASE_FILES);
+	Log__Returned hit = looks_up(fixture, instance, 1);
+	assert_int_equal(hit.reused_instance, origin);
+	controls(fixture, origin, CONTROL_DELETE);
+	results(fixture, instance, &hit, 1);
+	assert_tells(fixture, "SELECT state, attempts FROM pi_call ORDER BY instance DESC LIMIT 1", "ready|0");
+	assert_tells(fixture, KEYS, "0");
 }
 
 static void puts_secret(struct machine_fixture *fixture)
@@ -251,7 +250,7 @@ static void no_cache_replaces_earlier_results_for_good(void **state)
 		controls(fixture, replacing, releases ? CONTROL_RELEASE_FILES : CONTROL_DELETE);
 		expires(fixture);
 		finishes(fixture, slow, attempt);
-		assert_false(reuses(fixture, last, 1));
+		assert_int_equal(looks_up(fixture, last, 1).reused_instance, releases ? replacing : 0);
 		completes(fixture, last, 1, FILE_NAMED("out"));
 	}
 	sets(fixture, "retention", "1m");

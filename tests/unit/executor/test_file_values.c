@@ -63,7 +63,7 @@ static void file_and_import_remain_ordinary_names(void **state)
 	assert_true(slice_is(own->signature, "(import: Text) -> import | export"));
 	assert_int_equal(define("process File() -> Text workflow P() -> Text { import = File() import }")->version, 2);
 	assert_reported("import File type File = Text", "`File` is imported in this file");
-	assert_reported("import Path", "only `File` and `Directory` can be imported");
+	assert_reported("import Url", "only `File`, `Directory` and `Path` can be imported");
 }
 
 static void import_applies_to_its_own_source_file(void **state)

@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "registry_fixture.h"
 #include "workflow/arguments/sheet.h"
+#include "workflow/types/file_value.h"
 #include "workflow/types/type_json.h"
 
 static struct arena arena;
@@ -35,10 +36,10 @@ static void use_fields(const char *fields)
 	mem_free(source);
 }
 
-static int resolve(void *context, const char *path, bool is_directory, struct buffer *out, struct error *unused)
+static int resolve(void *context, const char *path, const struct type *type, struct buffer *out, struct error *unused)
 {
 	(void)context, (void)unused;
-	buffer_format(out, "\"/%s%s\"", path, is_directory ? "/" : "");
+	buffer_format(out, "\"/%s%s\"", path, type == &directory_type ? "/" : "");
 	return 0;
 }
 

@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "workflow/check/check_settings.h"
 #include "workflow/registry/registry.h"
+#include "workflow/steps/path_checks.h"
 #include "workflow/steps/step_key.h"
 
 #define HASH "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
@@ -33,7 +34,7 @@ static const struct definition *process_of(const char *source, const char *scrip
 		{SLICE(IMAGE_PIN_PREFIX "a:same sha256:" HASH), {HASH, 32}, SLICE("")},
 		{SLICE(IMAGE_PIN_PREFIX "a:2 sha256:" OTHER_HASH), {HASH, 32}, SLICE("")},
 	};
-	char *text = mem_format("import File\n%s", source);
+	char *text = mem_format("import File import Path\n%s", source);
 	struct registration registration;
 	buffer_clear(&diagnostics);
 	int code = registry_register(registry, &(struct source_file){.path = SLICE("a.flow"), .text = slice_of(text)},
@@ -111,6 +112,55 @@ static void a_program_on_the_host_is_named_only_on_request(void **state)
 	step_find_host_path(&input, true, &path);
 	assert_string_equal(buffer_string(&path), "/opt/tool");
 	buffer_finish(&path);
+}
+
+#define WORD(word) "process P(p: Path) -> File { exec = [\"sh\", " word "] }"
+
+static void words_that_may_be_paths_are_checked(void **state)
+{
+	static const char *const cases[][2] = {
+		{WORD("p, p.path, f\"--db={p}\", f\"{p}/inside\""), ""},
+		{WORD("f\"{p}.fai\""), ",\"w/my\",\"w/my ref.fai\""},
+		{WORD("\"/bin/x /sbin/x /usr/x >/dev/null </proc/1 a / b s/a/b/ ./c ~/d $e/f\""), ""},
+		{WORD("\"/usr/../etc\", \"/binary\""), ",\"w/usr/../etc\",\"w/binary\""},
+		{WORD("\"--db=/a\", \"-I/b\", \"'/c d'\", \"/a\""), ",\"w/a\",\"w/b\",\"w/c\",\"w/c d\""},
+		{WORD("\"/a/b/$n.fa\", \"/c/*\""), ",\"w/a/b/$n.fa\",\"w/a/b\",\"w/c/*\",\"w/c\""},
+		{"process P(p: Path) -> File { exec = [\"/opt/x\"] env = {A: \"/b\"} }", ",\"w/opt/x\",\"w/b\""},
+		{"process P(p: Path) -> File { exec = [\"/opt/x\"] cache = 1h }", ""},
+		{"process P(p: Path) -> File { exec = [\"/opt/x\"] image = \"a:1\" }", ""},
+		{"job j { parameters = {p: Path} exec = [\"/opt/x\"] } process P(p: Path) -> File { job = j }",
+	         ",\"w/opt/x\""},
+	};
+	const struct slice args = SLICE("{\"p\":{\"path\":\"/my ref\",\"name\":\"my ref\",\"size\":3,"
+	                                "\"modified\":\"1.0\",\"listing\":\"\"}}");
+	struct arena arena = {0};
+	(void)state;
+	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+		const struct definition *process = process_of(cases[i][0], HASH);
+		char *expected = mem_format("{\"checks\":[\"i3 1.0 :/my ref\"%s]}", cases[i][1]);
+		assert_string_equal(path_checks_add(SLICE(""), process, args, WORDS_NORMAL, &arena).data, expected);
+		struct command_locations found = command_locations_find(process, args, WORDS_NORMAL);
+		assert_int_equal(found.has_paths, cases[i][1][0] != '\0');
+		assert_false(found.has_url);
+		mem_free(expected);
+	}
+	assert_true(command_locations_find(process_of(WORD("\"curl s3://a/b\""), HASH), args, WORDS_NORMAL).has_url);
+	arena_finish(&arena);
+}
+
+static void a_path_is_refused_where_it_cannot_be_checked(void **state)
+{
+	static const char *const cases[][2] = {
+		{"process P(p: [Path]) -> Text { pool = [\"x\"] }", "a pool cannot take a Path"},
+		{"process P() -> Path { exec = [\"x\"] stdout = text }", "cannot print a Path"},
+		{"process P() -> Path { exec = [\"x\"] output = \"out\" }", "needs an absolute path"},
+		{"process P() -> [Path] { exec = [\"x\"] output = \"/a/*\" }", "takes no pattern"},
+	};
+	(void)state;
+	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+		assert_null(process_of(cases[i][0], HASH));
+		assert_non_null(strstr(buffer_string(&diagnostics), cases[i][1]));
+	}
 }
 
 static void every_setting_is_in_the_key_or_left_out(void **state)
@@ -250,6 +300,8 @@ int main(void)
 		cmocka_unit_test(steps_that_may_depend_on_more_need_cache),
 		cmocka_unit_test(an_environment_is_shared_unless_its_ingredients_differ),
 		cmocka_unit_test(a_program_on_the_host_is_named_only_on_request),
+		cmocka_unit_test(words_that_may_be_paths_are_checked),
+		cmocka_unit_test(a_path_is_refused_where_it_cannot_be_checked),
 		cmocka_unit_test(cache_without_effect_is_refused),
 		cmocka_unit_test(paths_and_urls_are_found_in_texts),
 	};

@@ -1,5 +1,4 @@
 #include "ask.h"
-#include "workflows/host_paths.h"
 #include "workflows/step_warnings.h"
 #include "workflows/show_values.h"
 #include "safe_streams.h"
@@ -224,10 +223,6 @@ static int print_end(struct context *context, uint64_t id, const struct reply *r
 		print_failed_items(context, id, stderr);
 	if (strcmp(finished->state, "failed") == 0)
 		print_recreate_hint(context, id, stderr);
-	if (flag_given(context->arguments, "--output-dir") || flag_given(context->arguments, "--output-tree"))
-		print_error("nothing was downloaded, because there is no result; `clusterctl file list %" PRIu64
-		            "` lists the files of the finished steps (equal files once, under one of their names), "
-		            "and `clusterctl file get HASH PATH` saves one", id);
 	fprintf(stderr, "See: clusterctl workflow history %" PRIu64 "\n", id);
 	return EXIT_FAILED;
 }
@@ -249,8 +244,6 @@ int await_end(struct context *context, uint64_t id)
 		context->joined_instance = has_started ? 0 : id;
 		code = print_end(context, id, &reply);
 		reply_finish(&reply);
-		if (!has_started || flag_given(context->arguments, "--resume"))
-			host_paths_warn_of_instance(context, id);
 		step_warnings_print(context, id);
 		return code;
 	}

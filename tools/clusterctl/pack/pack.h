@@ -16,6 +16,9 @@
 #include <sys/stat.h>
 #include <uthash.h>
 
+/* A download moves an input that it replaces to this directory beside it, which no upload includes. */
+#define REPLACED_FILES ".clusterd-old"
+
 #define PACK_FILES_MAX 5000 /* files and links */
 
 enum pack_kind { PACK_FILE, PACK_LINK, PACK_DIRECTORY, PACK_LEFT_OUT };

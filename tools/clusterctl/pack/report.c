@@ -66,7 +66,8 @@ static bool is_excluded(const struct context *context, const char *path)
 {
 	char real[PATH_MAX];
 	char parent[PATH_MAX];
-	if (exclude_matches(context, from_here(pack_trim(path).data)))
+	if (strcmp(strrchr(path, '/') + 1, REPLACED_FILES) == 0 ||
+	    exclude_matches(context, from_here(pack_trim(path).data)))
 		return true;
 	char *directory = mem_format("%.*s/", (int)(strrchr(path, '/') - path), path);
 	bool exists = realpath(path, real) != NULL && realpath(directory, parent) != NULL;

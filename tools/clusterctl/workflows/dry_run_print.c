@@ -2,10 +2,10 @@
 #include "dry_run.h"
 
 #include "ask.h"
-#include "host_paths.h"
 #include "show_values.h"
 
 #include "catalog/tables/step_results.h"
+#include "workflow/steps/path_checks.h"
 
 #include <inttypes.h>
 
@@ -54,6 +54,8 @@ static void explain_miss(const struct dry_run *run, const struct forecast_step *
 		                                  changes);
 		if (files[0] != '\0')
 			buffer_format(out, "; see %s", files);
+	} else if (command_locations_find(step->process, text_slice(step->args), WORDS_NORMAL).has_paths) {
+		buffer_append_string(out, "its command or env names a path on the node, and it has no cache");
 	} else if (json_get_number(earlier, "replaced") != 0) {
 		buffer_append_string(out, "an earlier --no-cache has outdated its result");
 	} else if (json_get_number(earlier, "kept") == 0) {
@@ -134,7 +136,6 @@ void dry_run_print(const struct dry_run *run)
 		output_array(form, buffer_slice(&rows), stdout);
 	}
 	fflush(stdout);
-	host_paths_warn_of_forecast(&run->forecast);
 	name_map_finish(&changes);
 	buffer_finish(&reason);
 	buffer_finish(&rows);

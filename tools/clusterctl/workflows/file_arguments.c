@@ -7,10 +7,13 @@
 #include "files.h"
 #include "input.h"
 #include "pack/pack.h"
+#include "process/path_stamp.h"
 #include "workflow/types/type_json.h"
 
 #include <ctype.h>
+#include <errno.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -107,6 +110,41 @@ static int upload_value(void *context, struct slice value, struct buffer *out)
 	return code;
 }
 
+/* A link keeps its name, because tools look for an index beside it. An absolute path stays as it was typed, since the nodes
+ * may know the disk only by that name. */
+static int describe_path(void *error, struct slice value, struct buffer *out)
+{
+	struct buffer text = BUFFER_EMPTY;
+	struct path_stamp stamp;
+	char real[PATH_MAX];
+	if (json_kind(value) != JSON_STRING) {
+		buffer_append_slice(out, value);
+		return 0;
+	}
+	json_unquote(&text, value);
+	while (text.size > 1 && text.data[text.size - 1] == '/')
+		text.size--;
+	const char *given = buffer_string(&text), *slash = strrchr(given, '/'),
+		   *name = slash != NULL ? slash + 1 : given;
+	bool has_name = file_name_is_valid(slice_of(name));
+	char *parent = mem_format("%.*s/", (int)(has_name ? (size_t)(name - given) : text.size), given);
+	int failure = path_stamp_take(given, &stamp);
+	if (failure == 0 && realpath(name == given && has_name ? "." : parent, real) == NULL)
+		failure = errno;
+	if (failure == 0) {
+		char *path = has_name && given[0] == '/' ? mem_format("%s", given)
+		             : has_name                  ? mem_format("%s/%s", real[1] != '\0' ? real : "", name)
+		                                         : mem_format("%s", real);
+		path_value_write(out, path, stamp.text);
+		mem_free(path);
+	}
+	mem_free(parent);
+	buffer_finish(&text);
+	return failure == 0 ? 0
+	                    : error_set(error, ERR_INVALID, "cannot read the Path %s: %s", stamp.place,
+	                                path_stamp_describe(failure));
+}
+
 static bool leaves_out(void *context, const char *path)
 {
 	return pack_leaves_out(context, path);
@@ -124,11 +162,16 @@ struct listed_word {
 	struct buffer text;
 };
 
+static bool stands_for_path(struct slice shape)
+{
+	return json_kind(shape) == JSON_TRUE || json_kind(shape) == JSON_STRING || shape_is_directory(shape);
+}
+
 /* What is malformed is left to the node. */
 static int list_word(struct context *context, struct slice shape, struct slice word, struct listed_word *listed)
 {
 	struct buffer quoted = BUFFER_EMPTY;
-	if ((json_kind(shape) == JSON_TRUE || shape_is_directory(shape)) && word_is_path(word)) {
+	if (stands_for_path(shape) && word_is_path(word)) {
 		if (check_path_is_text(word, &context->error) != 0)
 			return ERR_INVALID;
 		json_quote(&quoted, word);
@@ -138,7 +181,12 @@ static int list_word(struct context *context, struct slice shape, struct slice w
 		return 0;
 	}
 	listed->shape = shape;
-	int code = directories_list_except(shape, word, leaves_out, context, &listed->text, &context->error);
+	struct buffer described = BUFFER_EMPTY;
+	int code = path_values_map(shape, word, describe_path, &context->error, &described);
+	if (code == 0)
+		code = directories_list_except(shape, buffer_slice(&described), leaves_out, context, &listed->text,
+		                               &context->error);
+	buffer_finish(&described);
 	buffer_finish(&quoted);
 	return code < 0 ? code : 0;
 }
@@ -231,8 +279,7 @@ static int upload_word(struct context *context, const struct listed_word *word, 
 
 static bool is_list_of_paths(struct slice shape)
 {
-	return slice_is(shape, "[true]") ||
-	       (json_kind(shape) == JSON_ARRAY && json_count(shape) == 1 && shape_is_directory(json_at(shape, 0)));
+	return json_kind(shape) == JSON_ARRAY && json_count(shape) == 1 && stands_for_path(json_at(shape, 0));
 }
 
 /* Replaces the words for lists of files by JSON. If `ret_count` is not NULL, the last parameter may take several words. */

@@ -4,6 +4,8 @@
 #include "files.h"
 #include "input.h"
 #include "interrupt.h"
+#include "pack/pack.h"
+#include "partial_results.h"
 
 #include "base/memory.h"
 #include "base/name_map.h"
@@ -114,7 +116,7 @@ static void warn_of_other_entries(struct saving *saving, struct slice path)
 	for (const struct dirent *entry; (entry = readdir(directory)) != NULL;) {
 		struct slice inner = slice_of(keep(saving, mem_format("%.*s/%s", SLICE_ARGS(path), entry->d_name)));
 		if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 ||
-		    name_map_get(&saving->saved, inner) != NULL)
+		    strcmp(entry->d_name, REPLACED_FILES) == 0 || name_map_get(&saving->saved, inner) != NULL)
 			continue;
 		print_error("warning: %s has entries that are not part of this result, such as %s",
 		            on_disk(saving, path), on_disk(saving, inner));
@@ -273,6 +275,37 @@ static int report_download(struct context *context, uint64_t id)
 	return code;
 }
 
+/* Each call gets a directory, in which its files lie as --output-dir would put them. */
+static int save_partial(struct context *context, const struct partial_result *results, size_t count,
+                        const char *directory)
+{
+	int code = 0;
+	for (size_t i = 0; i < count && code == 0 && directory != NULL; i++) {
+		char *place = mem_format("%s/partial/%s", directory, results[i].place);
+		code = make_directories(place, &context->error);
+		if (code == 0)
+			code = save_result(context, results[i].shape, results[i].value, place, false);
+		mem_free(place);
+	}
+	if (code == 0 && directory != NULL && count != 0)
+		print_error("the files of %zu finished step%s are in %s/partial", count, count == 1 ? "" : "s",
+		            directory);
+	return code;
+}
+
+static int save_after_failure(struct context *context, uint64_t id, const char *flat, const char *tree)
+{
+	struct partial_result *results = NULL;
+	size_t count = 0;
+	if (partial_results_find(context, id, &results, &count) != 0 ||
+	    save_partial(context, results, count, tree) != 0 || save_partial(context, results, count, flat) != 0)
+		print_error("cannot download the files of the finished steps: %s", context->error.text);
+	else if (count == 0)
+		print_error("nothing was downloaded, because no step has returned a file");
+	mem_free(results);
+	return EXIT_FAILED;
+}
+
 int check_result_options(const struct arguments *arguments, bool waits)
 {
 	if (flag_given(arguments, "--name-by") && !flag_given(arguments, "--output-tree"))
@@ -292,6 +325,8 @@ int await_end_with_files(struct context *context, uint64_t id, const struct argu
 	    (tree != NULL && make_directories(tree, &context->error) != 0))
 		return report_download(context, id);
 	int code = await_end(context, id);
+	if (code == EXIT_FAILED && (flat != NULL || tree != NULL))
+		return save_after_failure(context, id, flat, tree);
 	if (code != EXIT_DONE || (flat == NULL && tree == NULL))
 		return code;
 	fflush(stdout);

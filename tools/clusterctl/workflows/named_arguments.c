@@ -32,15 +32,16 @@ struct assignment {
 	struct context *context;
 };
 
-static int resolve_path(void *sheet, const char *path, bool is_directory, struct buffer *out, struct error *error)
+static int resolve_path(void *sheet, const char *path, const struct type *type, struct buffer *out, struct error *error)
 {
+	bool is_directory = type == &directory_type;
 	struct stat status;
 	const char *slash = path[0] != '/' ? strrchr(sheet, '/') : NULL;
 	char *whole = mem_format("%.*s%s", slash != NULL ? (int)(slash + 1 - (char *)sheet) : 0, (char *)sheet, path);
 	int code = 0;
 	if (stat(whole, &status) != 0 || access(whole, R_OK) != 0)
 		code = error_set(error, ERR_INVALID, "cannot read %s: %s", whole, strerror(errno));
-	else if (S_ISDIR(status.st_mode) != is_directory)
+	else if (type != &path_type && S_ISDIR(status.st_mode) != is_directory)
 		code = error_set(error, ERR_INVALID, "%s is not a %s", whole, is_directory ? "directory" : "file");
 	else
 		code = check_path_is_text(slice_of(whole), error);

@@ -60,10 +60,16 @@ int apply_stored_files(struct machine *machine, const Log__Entry *command)
 	return code;
 }
 
+/* The logs of releases up to 0.10 have releases that also end the reuse of the instance's results. */
+static int drop_keys(struct machine *machine, uint64_t instance)
+{
+	return machine->version < FEATURE_RELEASED_KEYS ? catalog_step_results_release(machine->catalog, instance) : 0;
+}
+
 static int release(struct machine *machine, uint64_t instance)
 {
 	int code = catalog_file_release_put(machine->catalog, instance);
-	return code != 0 ? code : catalog_step_results_release(machine->catalog, instance);
+	return code != 0 ? code : drop_keys(machine, instance);
 }
 
 int release_files(struct machine *machine, uint64_t instance, struct answer *ret_answer)
@@ -93,8 +99,7 @@ int release_files_on_completion(struct machine *machine, uint64_t instance)
 	code = machine->version >= FEATURE_KEPT_FILES ? catalog_kept_by(machine->catalog, instance, &keep_id) : 0;
 	if (code != 0)
 		return code;
-	return keep_id != 0 ? catalog_file_release_delete(machine->catalog, instance)
-	                    : catalog_step_results_release(machine->catalog, instance);
+	return keep_id != 0 ? catalog_file_release_delete(machine->catalog, instance) : drop_keys(machine, instance);
 }
 
 int release_files_of_unkept(struct machine *machine, uint64_t keep_id)

@@ -8,7 +8,10 @@
 #include "coordinator/state/cluster/secrets.h"
 #include "coordinator/state/functions/code.h"
 #include "coordinator/state/instances/internal.h"
+#include "coordinator/state/instances/step_warnings.h"
 #include "coordinator/state/jobs/internal.h"
+#include "records/path_check.h"
+#include "workflow/steps/path_checks.h"
 #include "workflow/types/key_text.h"
 
 #include <assert.h>
@@ -61,9 +64,20 @@ static bool compute_key(const struct machine *machine, const struct call *call, 
 	return has_key;
 }
 
+static struct command_locations locations_of(const struct machine *machine, const struct call *call)
+{
+	if (machine->version < FEATURE_SHARED_PATHS)
+		return (struct command_locations){0};
+	return command_locations_find(call->process, text_slice(call->args), running_word_form(call->owner));
+}
+
+/* A command with words that may be paths has another key, which the unchecked results of earlier releases lack. */
 bool reuse_key_now(const struct machine *machine, const struct call *call, struct step_key *ret_key)
 {
-	return compute_key(machine, call, reuse_secrets_hash(machine, call->process, MSEC_NEVER), ret_key);
+	bool has_key = compute_key(machine, call, reuse_secrets_hash(machine, call->process, MSEC_NEVER), ret_key);
+	if (has_key && locations_of(machine, call).has_paths)
+		step_key_mark_checked(ret_key);
+	return has_key;
 }
 
 void reuse_note_dispatch(struct machine *machine, const struct call *call, uint64_t attempt)
@@ -127,6 +141,8 @@ const char *reuse_why_not(struct machine *machine, const struct call *call)
 		return "it has an undo, or is an undo or cleanup";
 	if (process->settings.cache == 0 && step_arguments_have_location(process, text_slice(call->args)))
 		return "it gets a path or URL, and has no cache";
+	if (locations_of(machine, call).has_url)
+		return "its command or env has a URL, and it has no cache";
 	return call->attempts > call->lost + call->earlier ? "it has been attempted" : NULL;
 }
 
@@ -172,14 +188,24 @@ int reuse_record(struct machine *machine, const struct call *call, const Log__Re
 	struct step_key key;
 	if (secrets == 0 || !compute_key(machine, call, secrets, &key))
 		return 0;
+	bool may_name_paths = locations_of(machine, call).has_paths;
+	if (may_name_paths)
+		step_key_mark_checked(&key);
 	struct step_result row = {call->owner->id, call->ref,       slice_of(key.hash), slice_of(key.parts),
 	                          machine->now,    call->owner->id, call->ref};
 	int code = 0;
 	if (machine->version >= FEATURE_REPLACED_RESULTS &&
 	    (code = date_before_rerun(machine, call, success, &row)) == 0)
 		code = apply_replacements(machine, call->owner, &row);
+	struct slice notes = to_slice(success->metadata);
+	if (notes.size == 0 || json_check(notes, NULL) != 0)
+		notes = SLICE("");
+	if (may_name_paths && !json_get_bool(notes, PATH_REPORT_UNUSED))
+		row.key = SLICE("");
 	call->owner->has_no_keys = false;
-	return code != 0 ? code : catalog_step_result_put(machine->catalog, &row);
+	if (code == 0)
+		code = catalog_step_result_put(machine->catalog, &row);
+	return code != 0 ? code : step_warnings_keep(machine, call, notes);
 }
 
 static int record_hit(struct machine *machine, const struct call *call, const struct step_result *source)
@@ -187,7 +213,7 @@ static int record_hit(struct machine *machine, const struct call *call, const st
 	const struct step_key_input input = input_of(call, 0);
 	struct json_writer json = {.out = &machine->detail};
 	struct buffer path = BUFFER_EMPTY;
-	if (machine->version >= FEATURE_REUSE_WARNINGS &&
+	if (machine->version >= FEATURE_REUSE_WARNINGS && machine->version < FEATURE_SHARED_PATHS &&
 	    json_get_bool(reuse_options_of(machine, call->owner), "resume"))
 		step_find_host_path(&input, machine->version >= FEATURE_STEP_SETUP, &path);
 	buffer_clear(&machine->detail);
@@ -216,9 +242,16 @@ int reuse_take_hit(struct machine *machine, struct running *running, const Log__
 	int found = catalog_step_result_read(machine->catalog, &source);
 	if (found <= 0)
 		return found;
+	int released = machine->version < FEATURE_RELEASED_KEYS
+	                       ? catalog_files_are_released(machine->catalog, source.instance)
+	                       : 0;
+	if (released != 0)
+		return released < 0 ? released : 0;
 	int code = catalog_step_result_copy(machine->catalog, source.instance, source.ref, running->id, call->ref);
 	if (code == 0)
 		code = record_hit(machine, call, &source);
+	if (code == 0)
+		code = step_warnings_repeat(machine, call);
 	running->has_no_keys = false;
 	running->pending = true;
 	return code != 0 ? code : call_return(machine, call, text_create(to_slice(hit->value)), SLICE(""));

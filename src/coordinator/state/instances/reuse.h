@@ -2,7 +2,7 @@
  *
  * Every server computes the key of a call when it applies its success, and stores it (catalog/tables/step_results.h). Only
  * the leader looks keys up (node/calls/lookups.h). It proposes a hit as an ordinary result that names the call it came
- * from. If that call has been released or deleted by the time the entry is applied, the new one stays ready, and runs.
+ * from. If that call has been replaced or deleted by the time the entry is applied, the new one stays ready, and runs.
  *
  * The options of an instance are a JSON object in its `start` event: {"resume": true, "no_cache": true, "rerun": [NAME]}.
  * Functions that return an int fail only if the catalog does. Where a function has no such result, the catalog remembers
@@ -62,6 +62,7 @@ struct reuse_search {
 /* Chooses the result for a call. Returns 1 with its row, which has no key, and its value; 0; or an ERR_ code. */
 int reuse_search(struct reuse_search *search, struct machine *machine, const struct call *call,
                  const struct step_key *key, msec now, struct step_result *ret_row, struct text **ret_value);
+void reuse_search_claim(struct reuse_search *search, const struct step_result *row); /* No further call gets it. */
 void reuse_search_finish(struct reuse_search *search);
 
 #endif

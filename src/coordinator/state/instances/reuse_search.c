@@ -53,6 +53,13 @@ static int move_to_unused(const struct reuse_search *search, struct catalog *cat
 	return found;
 }
 
+void reuse_search_claim(struct reuse_search *search, const struct step_result *row)
+{
+	struct reuse_claim *claim = arena_alloc(&search->arena, sizeof *claim);
+	*claim = (struct reuse_claim){.source = {row->source_instance, row->source_ref}};
+	WORD_HASH_ADD(search->claims, source, claim);
+}
+
 static int claim_next(struct reuse_search *search, struct catalog *catalog, uint64_t instance, const char *key,
                       struct step_result *ret_row)
 {
@@ -67,9 +74,7 @@ static int claim_next(struct reuse_search *search, struct catalog *catalog, uint
 	}
 	if (found != 1)
 		return found;
-	struct reuse_claim *claim = arena_alloc(&search->arena, sizeof *claim);
-	*claim = (struct reuse_claim){.source = {cursor->taken.source_instance, cursor->taken.source_ref}};
-	WORD_HASH_ADD(search->claims, source, claim);
+	reuse_search_claim(search, &cursor->taken);
 	*ret_row = cursor->taken;
 	return 1;
 }

@@ -3,6 +3,8 @@
 
 #include "base/json_reader.h"
 #include "base/json_writer.h"
+#include "catalog/tables/step_results.h"
+#include "records/path_check.h"
 
 int step_warnings_record(struct machine *machine, uint64_t instance, uint32_t ref, struct slice lines)
 {
@@ -24,7 +26,8 @@ int step_warnings_record(struct machine *machine, uint64_t instance, uint32_t re
 
 int step_warnings_take(struct machine *machine, const struct call *call, struct slice *metadata)
 {
-	if (metadata->size == 0 || machine->version < FEATURE_STEP_SETUP || call->process->settings.exec_count == 0 ||
+	if (metadata->size == 0 || machine->version < FEATURE_STEP_SETUP ||
+	    (call->process->settings.exec_count == 0 && call->process->settings.job == NULL) ||
 	    json_check(*metadata, NULL) != 0)
 		return 0;
 	struct buffer lines = BUFFER_EMPTY;
@@ -33,4 +36,41 @@ int step_warnings_take(struct machine *machine, const struct call *call, struct 
 	*metadata = SLICE("");
 	buffer_finish(&lines);
 	return code;
+}
+
+int step_warnings_keep(struct machine *machine, const struct call *call, struct slice metadata)
+{
+	struct buffer lines = BUFFER_EMPTY;
+	if (machine->version >= FEATURE_REUSED_WARNINGS && call->process->settings.pool_count == 0)
+		json_get_text(metadata, "warnings", &lines);
+	int code = lines.size != 0 ? catalog_step_warnings_put(machine->catalog, call->owner->id, call->ref,
+	                                                       buffer_slice(&lines))
+	                           : 0;
+	buffer_finish(&lines);
+	return code;
+}
+
+int step_warnings_repeat(struct machine *machine, const struct call *call)
+{
+	struct buffer lines = BUFFER_EMPTY;
+	int code = catalog_step_warnings_read(machine->catalog, call->owner->id, call->ref, &lines);
+	if (code == 0)
+		code = step_warnings_record(machine, call->owner->id, call->ref, buffer_slice(&lines));
+	buffer_finish(&lines);
+	return code;
+}
+
+struct text *step_warnings_of_task(struct slice lines)
+{
+	struct buffer metadata = BUFFER_EMPTY;
+	struct json_writer json = {.out = &metadata};
+	size_t size = strlen(PATH_REPORT_UNUSED "\n");
+	size = lines.size >= size && memcmp(lines.data, PATH_REPORT_UNUSED "\n", size) == 0 ? size : 0;
+	json_begin_object(&json, NULL);
+	json_write_slice(&json, "warnings", (struct slice){lines.data + size, lines.size - size});
+	json_write_bool(&json, PATH_REPORT_UNUSED, size != 0);
+	json_end_object(&json);
+	struct text *text = text_create(buffer_slice(&metadata));
+	buffer_finish(&metadata);
+	return text;
 }

@@ -525,8 +525,10 @@ static int allocation_ends(struct machine *machine, struct allocation *allocatio
 	bool has_warning = machine->version >= FEATURE_SHARED_CPU && allocation->exit.error != NULL &&
 	                   slice_is(text_slice(allocation->exit.error), STOPPED_FOR_ROOM);
 	/* The text of a step that has returned a value holds its warnings, and is not an error. */
-	bool warns = machine->version >= FEATURE_STEP_SETUP && job_is_step(job) && change->exit_code == 0 &&
-	             change->output != OUTPUT_NONE;
+	bool has_notes = machine->version >= FEATURE_REUSED_WARNINGS && job->call.of.ref != 0 &&
+	                 change->exit_code == 0 && change->output == OUTPUT_VALUE;
+	bool warns = has_notes || (machine->version >= FEATURE_STEP_SETUP && job_is_step(job) && change->exit_code == 0 &&
+	                           change->output != OUTPUT_NONE);
 	if (change->text.len != 0 && !has_warning && !warns &&
 	    !allocation_is_steered(machine, allocation, STOPPED_ALONE)) { /* else why it was told to */
 		text_release(allocation->exit.error);
@@ -547,7 +549,9 @@ static int allocation_ends(struct machine *machine, struct allocation *allocatio
 	allocation_dirty(machine, allocation);
 	emit(machine, EFFECT_ALLOCATION_ENDED, allocation);
 	int code = networks_remove_task(machine, allocation);
-	if (code == 0 && warns && job->state != JOB_STOPPING)
+	if (has_notes && change->text.len != 0)
+		job_call_notes(machine, job, to_slice(change->text));
+	else if (code == 0 && warns && job->state != JOB_STOPPING)
 		code = step_warnings_record(machine, job->call.of.instance, (uint32_t)job->call.of.ref,
 		                            to_slice(change->text));
 	if (code == 0)

@@ -2,6 +2,7 @@
 #include "coordinator/state/instances/control.h"
 #include "coordinator/state/instances/internal.h"
 #include "coordinator/state/instances/reuse.h"
+#include "coordinator/state/instances/step_warnings.h"
 #include "coordinator/state/jobs/internal.h"
 #include "coordinator/state/jobs/service_settings.h"
 #include "coordinator/state/jobs/step_jobs.h"
@@ -20,7 +21,7 @@
  * What a call does to its job is done at once; what a job does to its call waits for the end of the command (job_calls_settle), since the
  * instance may have to be loaded and reduced for it. */
 
-enum news_kind { NEWS_PLACED, NEWS_BEGUN, NEWS_RETURNED, NEWS_FAILED, NEWS_CANCEL };
+enum news_kind { NEWS_PLACED, NEWS_BEGUN, NEWS_RETURNED, NEWS_FAILED, NEWS_CANCEL, NEWS_NOTES };
 
 struct job_news {
 	struct call_key of;
@@ -31,6 +32,7 @@ struct job_news {
 	enum failure_cause cause;
 	bool final;
 	struct text *value;
+	struct text *metadata;
 	struct job_news *next;
 };
 
@@ -64,6 +66,7 @@ static struct job_news *news_take(struct machine *machine)
 static void news_destroy(struct job_news *news)
 {
 	text_release(news->value);
+	text_release(news->metadata);
 	mem_free(news);
 }
 
@@ -173,6 +176,11 @@ void job_call_output(struct job *job, const Log__AllocationChange *change)
 	                                                             : SLICE("its output did not come"));
 }
 
+void job_call_notes(struct machine *machine, const struct job *job, struct slice lines)
+{
+	news_add(machine, job, NEWS_NOTES)->metadata = step_warnings_of_task(lines);
+}
+
 void job_call_placed(struct machine *machine, const struct allocation *allocation)
 {
 	if (!job_is_step(allocation->job))
@@ -200,7 +208,11 @@ void job_call_finished(struct machine *machine, const struct job *job)
 	if (job->call.of.ref == 0 || job->call.withdrawn)
 		return;
 	bool good = job->state == JOB_COMPLETED && job->call.good;
+	const struct job_news *last = machine->job_news_last;
 	struct job_news *news = news_add(machine, job, good ? NEWS_RETURNED : NEWS_FAILED);
+	if (good && last != NULL && last->kind == NEWS_NOTES && last->of.instance == news->of.instance &&
+	    last->of.ref == news->of.ref)
+		news->metadata = text_hold(last->metadata);
 	if (job->state == JOB_COMPLETED || (job_is_step(job) && job->state == JOB_FAILED && job->call.output != NULL)) {
 		news->value = text_hold(job->call.output);
 		news->final = job->call.fatal;
@@ -233,6 +245,10 @@ static int settle(struct machine *machine, const struct job_news *news, struct e
 	                                      .cause = news->cause,
 	                                      .value = to_bytes(news->value != NULL ? text_slice(news->value)
 	                                                                            : SLICE("")));
+	if (news->kind == NEWS_NOTES)
+		return 0;
+	if (news->metadata != NULL)
+		returned.metadata = to_bytes(text_slice(news->metadata));
 	int code = machine_load(machine, news->of.instance, &running, error);
 	if (code != 0 || running == NULL)
 		return code;

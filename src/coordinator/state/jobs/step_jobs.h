@@ -20,6 +20,8 @@ int step_job_requeue(struct machine *machine, struct call *call);
 
 /* For allocations.c, whatever the job is. */
 void step_job_task_ended(const struct allocation *ended, const Log__AllocationChange *change);
+/* Keeps the text of a task that has returned a value for the call's result, if the job ends in this command. */
+void job_call_notes(struct machine *machine, const struct job *job, struct slice lines);
 
 /* For job_calls.c, at the end of a command. `node` may be NULL. */
 int step_job_assign(struct machine *machine, struct call *call, uint64_t attempt, struct text *node);

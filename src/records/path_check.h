@@ -1,0 +1,24 @@
+/* How a node has paths checked by a step's own process. It puts these words before the command:
+ *
+ *	PATH_CHECK_PROGRAM CHECK… --
+ *
+ * Each check is one word whose first character says its kind, and they come in the order of the kinds below. */
+#ifndef CLUSTERD_RECORDS_PATH_CHECK_H
+#define CLUSTERD_RECORDS_PATH_CHECK_H
+
+#define PATH_CHECK_PROGRAM "clusterd-check-paths" /* No file has this name; see launch_execute. */
+
+enum path_check_kind {
+	PATH_CHECK_INPUT = 'i',    /* The stamp that a Path must have follows, then a colon, and then its path. */
+	PATH_CHECK_OUTPUT = 'o',   /* The path of a Path that the step returns follows. */
+	PATH_CHECK_OPTIONAL = 'p', /* The same, but the path may be missing. */
+	PATH_CHECK_WORD = 'w',     /* A word of the command follows, which may be a path. */
+};
+
+/* The findings are lines of this file, below the working directory. The first is PATH_REPORT_UNUSED if there are words,
+ * and none has named anything. The stamp of each output follows, which is empty for a missing one. */
+#define PATH_REPORT_DIRECTORY ".inputs"
+#define PATH_REPORT_FILE ".clusterd-paths"
+#define PATH_REPORT_UNUSED "no_host_paths" /* The node passes this word on to the leader. */
+
+#endif

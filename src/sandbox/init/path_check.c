@@ -1,0 +1,146 @@
+/* Makes the checks of records/path_check.h, and runs the command. It is started in place of the command, so it has the step's
+ * user, sandbox, timeout and limits. It can therefore find out nothing that the step could not, and a disk that hangs
+ * holds up only that step. It is part of init because that program is static, and present in every sandbox. */
+#include "records/path_check.h"
+
+#include "process/launch.h"
+#include "process/path_stamp.h"
+#include "sandbox/init/order.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define CHECK_FAILED 125 /* Programs such as `env` and `timeout` exit with this code for their own errors. */
+#define FAIL(...) (fprintf(stderr, "clusterd: " __VA_ARGS__), exit(CHECK_FAILED))
+
+int path_check_execute(char *const *argv, char *const *env)
+{
+	execve("/proc/self/exe", argv, env);
+	return errno;
+}
+
+static void check_input(const char *check)
+{
+	struct path_stamp stamp;
+	size_t size = strcspn(check, ":");
+	const char *path = check + size + 1;
+	if (path[0] != '/')
+		FAIL("the Path \"%s\" is not absolute\n", path);
+	int failure = path_stamp_take(path, &stamp);
+	if (failure != 0)
+		FAIL("cannot read the Path %s: %s; it must be on a disk that this node mounts, and that the step's "
+		     "user "
+		     "and sandbox can read. If a reused step has written it, use --rerun for that process\n",
+		     stamp.place, path_stamp_describe(failure));
+	if (strlen(stamp.text) != size || memcmp(stamp.text, check, size) != 0)
+		FAIL("the Path %s has changed since its size and time were recorded; start the workflow again. If a "
+		     "reused step has written it, use --rerun for that process\n",
+		     path);
+}
+
+/* What cannot be examined may exist. Tools also take the common prefix of some files, as /ref/mouse for /ref/mouse.1.bt2. */
+static bool may_name_something(const char *word)
+{
+	char parent[PATH_MAX];
+	struct stat status;
+	if (lstat(word, &status) == 0 || (errno != ENOENT && errno != ENOTDIR && errno != ENAMETOOLONG))
+		return true;
+	const char *name = strrchr(word, '/') + 1;
+	snprintf(parent, sizeof parent, "%.*s", (int)(name - word), word);
+	DIR *directory = opendir(parent);
+	const struct dirent *entry = NULL;
+	while (directory != NULL && (entry = readdir(directory)) != NULL &&
+	       (strncmp(entry->d_name, name, strlen(name)) != 0 || entry->d_name[strlen(name)] != '.'))
+		continue;
+	if (directory != NULL)
+		closedir(directory);
+	return entry != NULL;
+}
+
+static FILE *begin_report(bool is_unused)
+{
+	mkdir(PATH_REPORT_DIRECTORY, 0777);
+	FILE *report = fopen(PATH_REPORT_DIRECTORY "/" PATH_REPORT_FILE, "we");
+	if (report != NULL)
+		fprintf(report, "%s\n", is_unused ? PATH_REPORT_UNUSED : "");
+	return report;
+}
+
+static _Noreturn void run(char **command)
+{
+	char text[256];
+	launch_describe(text, sizeof text, command[0], NULL, launch_execute(command, environ));
+	fprintf(stderr, "%s\n", text);
+	_exit(127);
+}
+
+/* Returns only if the command has succeeded, and its process group, which may still write an output, has ended. Signals go
+ * to that group, so the command gets them too. */
+static void run_and_wait(char **command)
+{
+	sigset_t all, before;
+	int status = 0;
+	sigfillset(&all);
+	sigprocmask(SIG_SETMASK, &all, &before);
+	prctl(PR_SET_CHILD_SUBREAPER, 1);
+	pid_t pid = fork();
+	if (pid == 0) {
+		sigprocmask(SIG_SETMASK, &before, NULL);
+		run(command);
+	}
+	if (pid < 0 || waitpid(pid, &status, 0) < 0)
+		FAIL("cannot run %s: %s\n", command[0], strerror(errno));
+	if (WIFSIGNALED(status)) {
+		sigprocmask(SIG_SETMASK, &before, NULL);
+		raise(WTERMSIG(status));
+	}
+	if (status != 0)
+		_exit(WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status));
+	while (waitpid(0, NULL, 0) > 0)
+		continue;
+}
+
+static void report_output(FILE *report, const char *check)
+{
+	struct path_stamp stamp = {.text = ""};
+	int failure = path_stamp_take(check + 1, &stamp);
+	if (failure != 0 && (failure != ENOENT || check[0] != PATH_CHECK_OPTIONAL))
+		FAIL("cannot read the output %s: %s\n", stamp.place, path_stamp_describe(failure));
+	if (report != NULL)
+		fprintf(report, "%s\n", stamp.text);
+}
+
+int path_check_main(char **argv)
+{
+	char **check = argv + 1;
+	for (; **check == PATH_CHECK_INPUT; check++)
+		check_input(*check + 1);
+	char **outputs = check;
+	while (**check == PATH_CHECK_OUTPUT || **check == PATH_CHECK_OPTIONAL)
+		check++;
+	char **words = check;
+	bool is_unused = **check == PATH_CHECK_WORD;
+	for (; **check == PATH_CHECK_WORD; check++)
+		is_unused = is_unused && !may_name_something(*check + 1);
+	if (outputs == words) {
+		FILE *report = is_unused ? begin_report(true) : NULL;
+		if (report != NULL)
+			fclose(report);
+		run(check + 1);
+	}
+	run_and_wait(check + 1);
+	FILE *report = begin_report(is_unused);
+	for (; outputs < words; outputs++)
+		report_output(report, *outputs);
+	if (report == NULL || fclose(report) != 0)
+		FAIL("cannot record the outputs in the working directory: %s\n", strerror(errno));
+	return 0;
+}
