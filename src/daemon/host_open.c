@@ -6,6 +6,7 @@
 #include "daemon/storage/catalog_name.h"
 #include "daemon/storage/damage.h"
 #include "store/lock.h"
+#include "workflow/steps/resources.h"
 
 #include <errno.h>
 #include <string.h>
@@ -49,6 +50,13 @@ static int open_reader(struct host *host, struct error *error)
 	return code;
 }
 
+static bool declares_gpus(const struct config *config)
+{
+	struct resource_ids ids;
+	return resource_ids_parse(buffer_slice(&config->resources), &ids, NULL) == 0 &&
+	       resource_ids_count(&ids, SLICE(RESOURCE_GPU)) > 0;
+}
+
 static int open_executor(struct host *host, struct error *error)
 {
 	char *directory = mem_format("%s/work", host->config->data_dir);
@@ -59,6 +67,7 @@ static int open_executor(struct host *host, struct error *error)
 	node_isolation_create_hidden(host->config);
 	host_open_images(host);
 	struct executor_options options = {
+		.has_gpus = declares_gpus(host->config),
 		.isolation = host->isolation,
 		.directory = directory,
 		.volume_directory = volumes,
@@ -133,6 +142,7 @@ static int open_allocations(struct host *host, struct node_config *node, struct 
 	char *socket = mem_format("%s/clusterd.sock", root != NULL ? root : host->config->data_dir); /* tasks run elsewhere */
 	char *volumes = volume_directory_of(host->config);
 	struct allocations_options options = {
+		.has_gpus = declares_gpus(host->config),
 		.volume_directory = volumes,
 		.member = node->id,
 		.directory = directory,

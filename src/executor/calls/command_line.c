@@ -50,6 +50,8 @@ void command_line_set_variables(struct variables *variables, const struct enviro
 	if (name_prefix(environment->process).size != 0)
 		variables_set(variables, SLICE(NAMESPACE_VARIABLE), name_namespace(environment->process));
 	variables_set(variables, SLICE("CLUSTERD_NODE"), slice_of(environment->node));
+	if (environment->hides_gpus)
+		variables_set(variables, SLICE("CUDA_VISIBLE_DEVICES"), SLICE(""));
 	for (uint32_t i = 0; i < environment->variable_count; i++)
 		variables_set(variables, environment->variables[i].name, environment->variables[i].value);
 }

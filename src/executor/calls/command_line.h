@@ -16,6 +16,7 @@ struct environment {
 	bool in_image; /* which provides PATH and HOME */
 	const char *traceparent; /* empty: none */
 	const char *lineage;     /* of the cluster; NULL: unknown */
+	bool hides_gpus;         /* The node has GPUs, which CUDA must not offer to work that has not reserved them. */
 };
 
 struct variables;

@@ -289,7 +289,7 @@ static int execute(struct exec_call *call, struct error *error)
 		const struct environment environment = {call->call.directory, executor->node_name, call->call.process->name,
 		                                        &call->call.key, env, settings->env_count,
 		                                        settings->isolation.image.name.size != 0, call->traceparent,
-		                                        executor->lineage};
+		                                        executor->lineage, executor->options.has_gpus};
 		options.env = command_line_environment(&environment, &arena);
 	}
 	if (result == 0 && settings->prepare.size != 0)

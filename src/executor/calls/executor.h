@@ -54,6 +54,7 @@ struct executor_handler {
 struct executor_options {
 	const char *directory;     /* for working directories and cached attachments; made when absent; emptied at start */
 	const char *node_name;     /* CLUSTERD_NODE */
+	bool has_gpus;             /* The node declares some, so a step gets an empty CUDA_VISIBLE_DEVICES. */
 	const char *log_directory; /* for step logs, on the file system of `directory`; NULL: none are kept */
 	struct retention_limits logs_kept;
 	uint64_t failed_kept_size; /* bytes of the working directories that are kept with the logs; 0: the default */

@@ -457,7 +457,7 @@ static int execute(struct pool_child *child, struct error *error)
 		const char *directory = directory_of(child);
 		const struct environment environment = {directory, executor->node_name, slice_of(pool->name), NULL,
 		                                        settings->env, settings->env_count, settings->isolation.image.name.size != 0, "",
-		                                        NULL};
+		                                        NULL, executor->options.has_gpus};
 		struct child_options options = {
 			.argv = pool->words,
 			.isolation = isolation,

@@ -39,6 +39,7 @@ struct allocations_options {
 	const char *volume_directory; /* absolute; created with the first volume */
 	uint64_t member;              /* the node's id, for the records of volumes */
 	const char *node_name;        /* CLUSTERD_NODE */
+	bool has_gpus;                /* The node declares some, so CUDA_VISIBLE_DEVICES is empty by default. */
 	const char *address;          /* CLUSTERD_ADDRESS: where the local node listens */
 	const char *dns_address;      /* in CLUSTERD_DNS; see allocations_set_dns */
 	uint16_t http_port;           /* in CLUSTERD_URL; see allocations_set_http */

@@ -128,6 +128,8 @@ const char **task_environment(const struct allocations_options *options, const C
 		variables_set_number(&variables, "CLUSTERD_CPUS", (order->cpu + 999) / 1000);
 	if (order->memory != 0)
 		variables_set_number(&variables, "CLUSTERD_MEMORY_MB", order->memory >> 20);
+	if (options->has_gpus) /* CUDA would otherwise offer the GPUs that other work has reserved. */
+		variables_set(&variables, SLICE("CUDA_VISIBLE_DEVICES"), SLICE(""));
 	task_ids_set_variables(order, &variables);
 	for (uint32_t i = 0; i < order->n_env; i++)
 		variables_set(&variables, to_slice(order->env[i]->name), to_slice(order->env[i]->value));
