@@ -109,6 +109,7 @@ check "the fallback enforces the limit" "failed out of memory: it used*" outcome
 rm /etc/systemd/system/clusterd.service.d/test.conf
 sed -n 's/^#   //p' /usr/share/clusterd/root.conf | sh -e
 check "the switch makes the daemon root" root sh -c 'ps -o user= -p "$(systemctl show -P MainPID clusterd)"'
+check "personal jobs can run setuid programs" no systemctl show -P NoNewPrivileges clusterd
 check "it keeps its data" completed outcome imaged
 check "the group can still use it" "*leader*" setpriv --reuid nobody --regid clusterd --clear-groups clusterctl --data-dir /var/lib/clusterd status
 check "it still uses cgroups" "*cgroup*" ctl node status
