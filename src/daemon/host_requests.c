@@ -56,6 +56,17 @@ static bool admits_namespace(struct host *host, uint64_t connection, uint32_t st
 	return false;
 }
 
+/* All tasks of a job have one owner, so any of them decides a request for the job's usage. */
+static uint64_t personal_allocation_of(struct host *host, const Clusterd__Wire__Request *request)
+{
+	const Clusterd__Wire__ReadOutput *read = request->body_case == CLUSTERD__WIRE__REQUEST__BODY_READ_OUTPUT
+	                                                 ? request->read_output
+	                                                 : NULL;
+	if (read != NULL && read->allocation == 0 && read->prepared_of_job[0] == '\0')
+		return allocations_running_task_of(host->allocations, read->usage_of_job);
+	return allocation_of(request);
+}
+
 /* Refuses the request of a personal token unless it is about a task of that token's user. A session may outlast its
  * task, so guests.c checks who continues one, and who attaches to a task. */
 static bool admits_person(struct host *host, uint64_t connection, uint32_t stream,
@@ -67,8 +78,8 @@ static bool admits_person(struct host *host, uint64_t connection, uint32_t strea
 	if (request->caller == NULL || request->caller->user[0] == '\0' ||
 	    request->body_case == CLUSTERD__WIRE__REQUEST__BODY_CONTINUE_EXEC ||
 	    request->body_case == CLUSTERD__WIRE__REQUEST__BODY_ATTACH_TASK ||
-	    allocations_check_person(host->allocations, allocation_of(request), slice_of(request->caller->user),
-	                             &error) == 0)
+	    allocations_check_person(host->allocations, personal_allocation_of(host, request),
+	                             slice_of(request->caller->user), &error) == 0)
 		return true;
 	refusal.code = error.code;
 	refusal.text = error.text;

@@ -149,8 +149,8 @@ bool cgroup_limit(const char *path, const struct cgroup_limits *limits)
 		put(path, "pids.max", limits->processes);
 	if (limits->memory == 0)
 		return false;
-	/* If the kernel kills one process it kills all, as the rest of a program is of no use. Swap would evade the limit. */
-	put(path, "memory.oom.group", 1);
+	/* The kernel usually kills all processes, as the rest of a program is of no use. Swap would evade the limit. */
+	put(path, "memory.oom.group", !limits->spares_others);
 	put(path, "memory.swap.max", 0);
 	return put(path, "memory.max", limits->memory);
 }

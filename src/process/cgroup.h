@@ -18,6 +18,7 @@ struct cgroup_limits {
 	uint32_t cpu_limit; /* in thousandths of a CPU */
 	uint64_t memory;    /* bytes */
 	uint64_t processes; /* including their threads */
+	bool spares_others; /* Out of memory, the kernel kills only the largest process. */
 };
 
 /* Moves the daemon into CGROUP_LEAF and enables the controllers that limits need (cgroup_setup.c). Call it before any child is started.

@@ -3,6 +3,7 @@
 #include "process/command_processes.h"
 
 #include "base/memory.h"
+#include "os/clock.h"
 #include "process/descendants.h"
 #include "process/processes.h"
 #include "process/writers.h"
@@ -161,6 +162,41 @@ static void note_end(void *context, pid_t pid, int status)
 	command->status = status;
 }
 
+/* Returns the inode of the pipe that a process has open as `file`, or 0. */
+static ino_t pipe_of(pid_t pid, int file)
+{
+	char path[64];
+	struct stat status;
+	snprintf(path, sizeof path, "/proc/%d/fd/%d", (int)pid, file);
+	return stat(path, &status) == 0 && S_ISFIFO(status.st_mode) ? status.st_ino : 0;
+}
+
+static bool is_or_serves_reader(const struct processes *below, const struct process *process)
+{
+	for (size_t steps = 0; process != NULL && steps < below->count; steps++) {
+		if (pipe_of(process->pid, STDIN_FILENO) != 0)
+			return true;
+		process = processes_find(below, process->parent);
+	}
+	return false;
+}
+
+static bool readers_remain(struct command_processes *command)
+{
+	struct processes below = {0};
+	if (command->readers_until != 0)
+		return monotonic_ms() < command->readers_until;
+	descendants_list(&below);
+	for (size_t i = 0; i < below.count; i++) {
+		if (is_or_serves_reader(&below, &below.all[i]))
+			command->readers_until = monotonic_ms() + COMMAND_READERS_MS;
+		else
+			kill(below.all[i].pid, SIGKILL);
+	}
+	processes_finish(&below);
+	return command->readers_until != 0;
+}
+
 static bool others_remain(struct command_processes *command)
 {
 	switch (command->awaited) {
@@ -168,6 +204,8 @@ static bool others_remain(struct command_processes *command)
 		return false;
 	case AWAITS_WRITERS:
 		return command->status == 0 && writers_remain(command->writers);
+	case AWAITS_READERS:
+		return readers_remain(command);
 	case AWAITS_GROUP:
 		return group_remains(command);
 	case AWAITS_SESSION:
@@ -196,6 +234,8 @@ const char *command_processes_update(struct command_processes *command)
 		command->is_waiting = command->notice[0] != '\0';
 	} else if (has_succeeded && !command->others_remain && command->has_children) {
 		describe(command, "clusterd: killing background processes that write no output", is_any);
+	} else if (command->awaited == AWAITS_READERS && command->readers_until != 0 && !command->others_remain) {
+		describe(command, "clusterd: killing readers of pipes that have outlived the command by 30 s", is_any);
 	}
 	return command->notice[0] != '\0' ? command->notice : NULL;
 }
@@ -220,15 +260,6 @@ bool command_processes_wait(struct command_processes *command, int patience_ms)
 }
 
 /* ---- The servers below the command of a service ---- */
-
-/* Returns the inode of the pipe that a process has open as `file`, or 0. */
-static ino_t pipe_of(pid_t pid, int file)
-{
-	char path[64];
-	struct stat status;
-	snprintf(path, sizeof path, "/proc/%d/fd/%d", (int)pid, file);
-	return stat(path, &status) == 0 && S_ISFIFO(status.st_mode) ? status.st_ino : 0;
-}
 
 /* Notes the processes that read the pipe `input`, and follows their standard output through a pipeline. A later member
  * of a pipeline ends with its input, so it counts as a server only if it handles SIGTERM. */
@@ -348,9 +379,26 @@ bool command_processes_signal(struct command_processes *command, int number, enu
 	return (joined != 0 && kill(-joined, number) == 0) || sent;
 }
 
+/* The first group gets one signal, which also reaches a child that is being forked. */
+static void signal_all(const struct command_processes *command, int number)
+{
+	struct processes below = {0};
+	descendants_list(&below);
+	if (command->pid > 0)
+		kill(-command->group, number);
+	for (size_t i = 0; i < below.count; i++) {
+		if (command->pid == 0 || below.all[i].group != command->group)
+			kill(below.all[i].pid, number);
+	}
+	processes_finish(&below);
+}
+
 void command_processes_stop(struct command_processes *command, int number, bool alone)
 {
-	if (command_processes_signal(command, number, alone ? TO_COMMAND : TO_GROUPS) && !alone)
+	if (command->awaited == AWAITS_READERS && !alone) {
+		signal_all(command, number);
+		command_processes_await(command, AWAITS_ALL);
+	} else if (command_processes_signal(command, number, alone ? TO_COMMAND : TO_GROUPS) && !alone)
 		command_processes_await(command, AWAITS_GROUP);
 }
 

@@ -13,11 +13,15 @@
 #include <sys/types.h>
 
 #define COMMAND_NAMES_SIZE 256
+#define COMMAND_READERS_MS 30000
 
 /* This selects the processes that must end besides the command's own. */
 enum command_awaited {
 	AWAITS_NOTHING,
 	AWAITS_WRITERS, /* After a success, the writers of the step's outputs must end (writers.h). */
+	/* This is for batch tasks. After `exec > >(gzip >log.gz)`, a reader of a pipe still has work when the command ends,
+	 * so such processes get COMMAND_READERS_MS. All others are killed, so that each pipe ends. */
+	AWAITS_READERS,
 	AWAITS_GROUP,   /* The group in which the command was started must end. */
 	AWAITS_SESSION, /* All descendants must end, except those that have a session of their own. */
 	AWAITS_ALL,
@@ -53,6 +57,7 @@ struct command_processes {
 	bool others_remain;
 	bool is_waiting; /* An update has reported the wait for writers. */
 	struct writers *writers;
+	msec readers_until; /* This is 0 until the wait for readers begins. */
 	struct command_server *servers;
 	size_t server_count;
 	size_t server_capacity;
@@ -94,7 +99,7 @@ bool command_processes_stop_servers(struct command_processes *command);
  * may be incomplete, so the status becomes that of SIGKILL. */
 bool command_processes_signal(struct command_processes *command, int number, enum command_recipients recipients);
 /* Sends the stop signal of a task, to the command `alone` or to its groups. Every recipient is then awaited, because a
- * wrapper such as npm exits at once. */
+ * wrapper such as npm exits at once. Under AWAITS_READERS, all descendants take the place of the groups. */
 void command_processes_stop(struct command_processes *command, int number, bool alone);
 /* Kills all processes below this one, and counts as a signal. Returns false if some have not died in time. */
 bool command_processes_kill(struct command_processes *command);

@@ -484,6 +484,7 @@ static int write_order(const struct supervised_options *options)
 	const struct supervisor_order settings = {
 		.stop_signal = options->stop_signal,
 		.stop_alone = options->stop_alone,
+		.is_batch = options->is_batch,
 		.expendable = options->expendable,
 		.attached = options->streams != NULL,
 		.terminal = options->streams != NULL && options->streams->terminal,
@@ -665,6 +666,14 @@ bool supervised_limit(const struct supervised *supervised, const struct cgroup_l
 	char path[CGROUP_PATH_SIZE];
 	return supervisor_group(supervised->directory, name) == 0 && cgroup_find_named(name, path) == 0 &&
 	       cgroup_limit(path, limits);
+}
+
+bool supervised_was_out_of_memory(const struct supervised *supervised)
+{
+	char name[SUPERVISOR_GROUP_SIZE];
+	char path[CGROUP_PATH_SIZE];
+	return supervisor_group(supervised->directory, name) == 0 && cgroup_find_named(name, path) == 0 &&
+	       cgroup_was_out_of_memory(path);
 }
 
 void supervised_release(struct supervised *supervised)

@@ -66,6 +66,7 @@ struct supervised_options {
 	const char *stdout_path; /* an existing file that receives its standard output; NULL: that is logged */
 	int stop_signal;
 	bool stop_alone; /* it goes to the command, not to its process group */
+	bool is_batch;   /* The rules of AWAITS_READERS apply. */
 	bool expendable; /* as in struct launch */
 	struct slice outputs; /* The writers of these outputs (open_outputs.h) are awaited. */
 	msec stop_grace;
@@ -116,6 +117,8 @@ void supervised_extend(struct supervised *supervised, msec deadline);
 bool supervised_mask(struct supervised *supervised, const char *const *entries);
 /* Sets the limits of a running task again. Returns true if the kernel enforces its memory limit. */
 bool supervised_limit(const struct supervised *supervised, const struct cgroup_limits *limits);
+/* Returns whether the kernel has killed one of its processes for lack of memory. */
+bool supervised_was_out_of_memory(const struct supervised *supervised);
 /* Runs on without a handle. NULL is fine. */
 void supervised_release(struct supervised *supervised);
 

@@ -22,6 +22,7 @@ struct supervisor_order {
 	uint32_t secret_count;
 	int stop_signal;
 	bool stop_alone;
+	bool is_batch;
 	bool expendable;
 	bool attached; /* SUPERVISOR_STREAMS follows */
 	bool terminal;

@@ -28,10 +28,13 @@
 	"  WHEN a.state <> 'failed' THEN a.state WHEN a.end_cause = 'client_gone' THEN 'stopped'" \
 	"  ELSE coalesce(a.end_cause, 'failed') END," \
 	" a.node, (SELECT name FROM node WHERE id = a.node), coalesce(a.started_ms, a.placed_ms), a.finished_ms, a.exit_code," \
-	" a.exit_signal, a.attempt, a.cpu_ms, a.peak_memory FROM allocation AS a INDEXED BY allocation_job" \
+	" a.exit_signal, a.attempt, a.cpu_ms, a.peak_memory, a.end_cause FROM allocation AS a INDEXED BY allocation_job" \
 	" WHERE a.job IN (SELECT id FROM job WHERE id IN (SELECT value FROM json_each(?1)) AND job_owner IS NOT NULL)" \
 	" AND (a.job > CAST(?2 AS INTEGER) OR (a.job = CAST(?2 AS INTEGER) AND a.task > CAST(?3 AS INTEGER)))" \
 	" AND (a.finished_ms IS NULL OR a.finished_ms >= CAST(?4 AS INTEGER)) GROUP BY a.job, a.task ORDER BY a.job, a.task"
+
+/* For each number in the JSON array ?1, this has the largest id of a job below it. The ids are separated by commas. */
+#define JOBS_BEFORE_IDS "SELECT group_concat((SELECT id FROM job WHERE id < value ORDER BY id DESC LIMIT 1)) FROM json_each(?1)"
 
 /* This has those of the ids in the JSON array ?1 whose jobs have not ended. */
 #define UNFINISHED_JOBS \

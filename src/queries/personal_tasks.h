@@ -10,9 +10,10 @@
 	" AND finished_ms IS NULL AND (?2 = '' OR task = CAST(?2 AS INTEGER)) ORDER BY job, task"
 
 /* A personal job has one row for each task that has been placed, or else one row without a task. Other jobs have none. */
-#define PERSONAL_TASKS                                                                                                \
-	"SELECT j.job_owner, j.job_label, a.task, (SELECT name FROM node WHERE id = a.node), max(a.id) FROM job AS j" \
-	" LEFT JOIN allocation AS a ON a.job = j.id AND (?2 = '' OR a.task = CAST(?2 AS INTEGER))"                    \
+#define PERSONAL_TASKS                                                                                        \
+	"SELECT j.job_owner, j.job_label, a.task, (SELECT name FROM node WHERE id = a.node), max(a.id),"      \
+	" (SELECT settings FROM personal_settings WHERE name = j.name AND version = j.version) FROM job AS j" \
+	" LEFT JOIN allocation AS a ON a.job = j.id AND (?2 = '' OR a.task = CAST(?2 AS INTEGER))"            \
 	" WHERE j.id = CAST(?1 AS INTEGER) AND j.job_owner IS NOT NULL GROUP BY a.task ORDER BY a.task"
 
 /* This has the ended attempts of the job ?1 that have needed the most memory. */

@@ -20,6 +20,8 @@ static bool append_field(char letter, int width, const struct personal_task_name
 {
 	if (letter == 'j' || letter == 't')
 		buffer_format(out, "%0*" PRIu64, width, letter == 'j' ? names->job : names->task);
+	else if (letter == 'J')
+		buffer_format(out, "%0*" PRIu64, width, names->task_id != 0 ? names->task_id : names->job);
 	else if (letter == 'x')
 		append_label(names->label, out);
 	else if (letter == 'u' || letter == 'N')
@@ -46,7 +48,7 @@ int personal_output_name(struct slice pattern, bool is_errors, const struct pers
 		if (at == end || !append_field(*at, width, names, out))
 			return error_set(error, ERR_INVALID,
 			                 "the name of an output file can have only the fields %%j (job), %%t (task), "
-			                 "%%x (name), %%u (owner), %%N (node) and %%%%");
+			                 "%%J (task id), %%x (name), %%u (owner), %%N (node) and %%%%");
 	}
 	return 0;
 }
@@ -57,7 +59,8 @@ bool personal_describes_task(struct slice name)
 		"CLUSTERD_ALLOCATION", "CLUSTERD_ATTEMPT",     "CLUSTERD_CPUS",       "CLUSTERD_DIRECTORY",
 		"CLUSTERD_HOSTS",      "CLUSTERD_JOB",         "CLUSTERD_JOB_NAME",   "CLUSTERD_MEMORY_MB",
 		"CLUSTERD_NODE",       "CLUSTERD_TASK",        "CLUSTERD_TASKS",      "CLUSTERD_VERSION",
-		"CLUSTERD_WORKERS",    "CUDA_VISIBLE_DEVICES", "CLUSTERD_TIMEOUT_MS",
+		"CLUSTERD_WORKERS",    "CUDA_VISIBLE_DEVICES", "CLUSTERD_TIMEOUT_MS", "CLUSTERD_NODES",
+		"CLUSTERD_TASK_ID",
 	};
 	static const char *const prefixes[] = {"CLUSTERD_PORT_", "CLUSTERD_RESOURCE_"};
 	for (size_t i = 0; i < sizeof names / sizeof *names; i++) {

@@ -10,6 +10,8 @@
 
 #define PERSONAL_OUTPUT_DEFAULT "%x-%j.%t.out"
 #define PERSONAL_ERRORS_DEFAULT "%x-%j.%t.err"
+/* The first process of a task that has exceeded its memory gets this signal through sigqueue. It is ignored by default. */
+#define PERSONAL_MEMORY_SIGNAL SIGURG
 
 /* These values replace the fields of a pattern. */
 struct personal_task_names {
@@ -18,7 +20,14 @@ struct personal_task_names {
 	struct slice label; /* %x */
 	struct slice owner; /* %u */
 	struct slice node;  /* %N */
+	uint64_t task_id;   /* %J; if this is 0, that field has the job's id */
 };
+
+/* With the setting `task_ids`, the ids after that of the job belong to its tasks. `position` counts them from 0. */
+static inline uint64_t personal_task_id(uint64_t job, uint32_t position)
+{
+	return job + 1 + position;
+}
 
 /* Appends the file name that a pattern gives. One digit after the % pads a number with zeros, and %% is a percent sign.
  * An empty pattern is the default for that stream. Returns ERR_INVALID, with a message that does not quote the pattern. */

@@ -210,6 +210,8 @@ enum {
 	FEATURE_SETTLED_ENDS = 12,      /* An accepted signal or start is handled, refused or reported. */
 	FEATURE_FORCED_RETRIES = 12,    /* The command `fail` names the failures that ended it, and their handlers. */
 	FEATURE_VALUE_TYPES = 12,       /* The types of a value travel beside its JSON. */
+	FEATURE_PERSONAL_GROUPS = 12,   /* A personal job can be a group, which ends with its first task. */
+	FEATURE_BATCH_STARTS = 12,      /* A batch job can have `delay`, `task_ids` and the condition `each`. */
 	FEATURE_VIEW_ROLE = 12,         /* A token can have the role `view`. */
 	FEATURE_DEFAULT_ISOLATION = 12, /* A unit records its registrar, and there are `trusted` and `access`. */
 	FEATURE_NAMESPACES = 12,        /* Names can have the prefix of a namespace, and projects own their volumes. */

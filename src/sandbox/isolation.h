@@ -117,6 +117,7 @@ struct isolation_request {
 	uint32_t copied_volumes;       /* while it is empty, it is filled from the image */
 	bool signal_alone;             /* signals go to the command, not to its process group */
 	struct slice outputs;          /* The writers of these outputs (process/open_outputs.h) are awaited. */
+	bool is_batch;                 /* The rules of AWAITS_READERS apply. */
 	bool is_task;                  /* its parent is a supervisor, which signals it only to stop it */
 	struct isolation_paths hidden; /* absolute paths of files and directories that the sandbox must not see */
 	bool restricted;               /* The node has the option sandbox-strict. */

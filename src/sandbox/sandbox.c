@@ -115,6 +115,7 @@ static int write_order(const struct isolated *isolated)
 	order.replaces = isolated->plan.process_one;
 	order.attended = order.filters && isolated->request.attended;
 	order.terminal = isolated->launch->terminal;
+	order.is_batch = isolated->request.is_batch && isolated->request.beside == 0;
 	order.signal_alone = isolated->plan.signal_alone;
 	order.applies_profile = isolated->defers_profile && account->capabilities == 0;
 	memcpy(order.ulimits, isolated->request.ulimits, sizeof order.ulimits);

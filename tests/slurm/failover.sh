@@ -27,7 +27,6 @@ node_of() { alice srun -Q "$@" printenv SLURMD_NODENAME </dev/null 2>&1; }
 same "--nodelist chooses a node" "$(node_of -w "$second")" "$second"
 same "--exclude leaves the other nodes" "$(node_of -x "$leader,$first")" "$second"
 same "--nodes=1 takes any node of a list" "$(node_of -N 1 -w "$leader,$second" -x "$leader")" "$second"
-has "several nodes are refused" "$(node_of -w a,b)" "add --nodes=1"
 has "a missing directory is named" "$(mkdir -m 777 gone && alice sh -c 'cd gone && sbatch -W -J nowhere -D missing --wrap true; clusterctl job wait nowhere' 2>&1)" \
 	"cannot enter the directory"
 same "that job has failed" "$(alice sacct -nXP --name nowhere -o State,ExitCode)" "FAILED|0:53"

@@ -2,7 +2,7 @@
 # The tests in tests/long.txt, which repeat those of CI with more seeds, faults or nodes.
 . "$(dirname "$0")/../build_lib.sh"
 
-tools/bootstrap --test --browser --python --proxy # without these, the tests of the SDKs and the web UI skip
+tools/bootstrap --test --browser --python --proxy --mpi # without these, the tests of the SDKs, the web UI and MPI skip
 ! hash micromamba 2>/dev/null || need_compose # for cluster/compose_rebuild
 selection=(-L long)
 if once; then # the tests of stored data and of other programs, and 20 seeds of the simulator

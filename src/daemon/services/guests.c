@@ -40,8 +40,9 @@ struct guest {
 	uint64_t connection;
 	char person[PERSONAL_OWNER_MAX + 1]; /* A personal token of this user has begun it. It is empty for other callers. */
 	struct child *child;
-	struct pool_claim claim; /* none for an attached task */
+	struct pool_claim claim; /* An attached task has none, and neither has a step within its task's allowance. */
 	uint64_t allocation; /* not 0: the command is this task itself, and there is no child */
+	uint64_t step_of;    /* If this is not 0, the command is a step of this personal task. */
 	struct stream *input; /* NULL: it is closed */
 	uint64_t input_taken;
 	bool input_ended;
@@ -380,7 +381,17 @@ static const char *person_of(const Clusterd__Wire__Request *request)
 /* All clients of another node share one connection, so the connection alone does not tell people apart. */
 static bool is_own_session(const struct guest *guest, uint64_t connection, const Clusterd__Wire__Request *request)
 {
-	return guest->connection == connection && strcmp(guest->person, person_of(request)) == 0;
+	return (guest->connection == connection || guest->step_of != 0) &&
+	       strcmp(guest->person, person_of(request)) == 0;
+}
+
+/* The scheduler limits the CPUs of a node's tasks, and thus also these sessions. */
+static bool allows_step(const struct guests *guests, uint64_t allocation)
+{
+	uint32_t count = 0;
+	for (const struct guest *guest = guests->all; guest != NULL; guest = guest->hh.next)
+		count += guest->step_of == allocation && guest->claim.account == NULL;
+	return count < GUEST_STEPS_PER_CPU * allocations_personal_cpus(guests->allocations, allocation);
 }
 
 static struct guest *guest_create(struct guests *guests, uint64_t id, uint64_t connection, uint64_t allocation)
@@ -432,6 +443,7 @@ static void begin(struct guests *guests, uint64_t connection, uint32_t stream, c
 	const Clusterd__Wire__ExecOptions *command = body->options != NULL ? body->options : &plain;
 	plain.argv = body->argv;
 	plain.n_argv = body->n_argv;
+	bool is_step = command->is_step && allocations_personal_cpus(guests->allocations, body->allocation) != 0;
 	if (guest != NULL && is_own_session(guest, connection, request)) {
 		answer(guest, connection, stream); /* asked again, since the answer was lost */
 		return;
@@ -442,7 +454,8 @@ static void begin(struct guests *guests, uint64_t connection, uint32_t stream, c
 		error_set(&error, ERR_LIMIT, "a command must have 1 to %u arguments, not %zu", WORDS_MAX, command->n_argv);
 	else if (command->n_env > VARIABLES_MAX)
 		error_set(&error, ERR_LIMIT, "a command can get at most %u variables", VARIABLES_MAX);
-	else if (pool_claim_take(&claim, &guests->pool, pool_user_of(request->caller), &error) != 0)
+	else if (!(is_step && allows_step(guests, body->allocation)) &&
+	         pool_claim_take(&claim, &guests->pool, pool_user_of(request->caller), &error) != 0)
 		error.code = ERR_LIMIT; /* A session can last for hours, so the client does not wait. */
 	if (error.code != 0) {
 		refuse(guests, connection, stream, &error);
@@ -450,6 +463,7 @@ static void begin(struct guests *guests, uint64_t connection, uint32_t stream, c
 	}
 	guest = guest_create(guests, body->exec, connection, 0);
 	guest->claim = claim;
+	guest->step_of = is_step ? body->allocation : 0;
 	snprintf(guest->person, sizeof guest->person, "%s", person_of(request));
 	if (start(guest, body, command, &error) == 0) {
 		answer(guest, connection, stream);
@@ -536,7 +550,7 @@ void guests_closed(struct guests *guests, uint64_t connection)
 	if (is_node(connection))
 		return;
 	HASH_ITER (hh, guests->all, guest, next) {
-		if (guest->connection == connection && guest->allocation == 0)
+		if (guest->connection == connection && guest->allocation == 0 && guest->step_of == 0)
 			guest_destroy(guest);
 	}
 }
@@ -550,8 +564,13 @@ static void on_sweep(void *context)
 	HASH_ITER (hh, guests->all, guest, next) {
 		bool abandoned = guest->allocation != 0 && now - guest->heard >= GUEST_KEPT_MS &&
 		                 allocations_has_ended(guests->allocations, guest->allocation);
-		if (abandoned || (is_node(guest->connection) && now - guest->heard >= GUEST_IDLE_MS))
+		bool is_idle = guest->step_of != 0 ? now - guest->heard >= GUEST_STEP_IDLE_MS
+		                                   : is_node(guest->connection) && now - guest->heard >= GUEST_IDLE_MS;
+		if (abandoned || is_idle)
 			guest_destroy(guest);
+		else if (guest->step_of != 0 && !guest->exited &&
+		         allocations_has_ended(guests->allocations, guest->step_of))
+			child_kill(guest->child);
 	}
 	if (guests->all != NULL)
 		loop_timer_set(guests->sweep, now + SWEEP_MS);

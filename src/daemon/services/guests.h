@@ -20,6 +20,8 @@ typedef void guests_answer(void *context, uint64_t connection, uint32_t stream, 
 #define GUEST_PIECE_MAX (256u << 10) /* bytes kept of each of stdin, stdout and stderr */
 #define GUEST_IDLE_MS 10000         /* nobody has asked through another node for so long: the client has gone */
 #define GUEST_KEPT_MS 60000         /* the same for the remaining output of an attached task that has ended */
+#define GUEST_STEP_IDLE_MS 30000    /* The client of a step has this long to continue through another node. */
+#define GUEST_STEPS_PER_CPU 4u      /* A personal task has this many sessions for steps, outside GUESTS_MAX. */
 
 /* `allocations` must outlive it. ERR_IO. */
 int guests_create(struct loop *loop, struct allocations *allocations, guests_answer *answer, void *context,

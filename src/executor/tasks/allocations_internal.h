@@ -76,20 +76,28 @@ struct task_limit {
 	uint64_t memory;    /* resident bytes of all its processes; 0: no limit */
 };
 
+/* If the limit is that of memory, `largest` is the process with the most. It is 0 for other limits. */
+typedef void task_limit_exceeded(void *context, uint64_t id, pid_t largest, const char *what, const char *why);
+
 struct task_limits;
 /* `directory`: on the file system of all of them. `exceeded` is told again until it is removed; `why` is for a person. ERR_IO. */
-int task_limits_create(struct loop *loop, const char *directory,
-                       void (*exceeded)(void *context, uint64_t id, bool of_memory, const char *what, const char *why), void *context,
+int task_limits_create(struct loop *loop, const char *directory, task_limit_exceeded *exceeded, void *context,
                        struct task_limits **ret_limits, struct error *error);
 void task_limits_destroy(struct task_limits *limits);                             /* NULL is fine */
 void task_limits_add(struct task_limits *limits, const struct task_limit *limit); /* copied */
 void task_limits_remove(struct task_limits *limits, uint64_t id); /* NULL, and one that is not there, are fine */
 
+/* ---- task_memory.c ---- */
+
+/* Both are for a personal task that runs. `largest` is 0 if the kernel has killed that process already. */
+void task_memory_exceeded(struct task *task, pid_t largest, const char *why);
+void task_memory_watch_kernel(struct task *task);
+
 /* ---- task_resources.c ---- */
 
 struct cgroup_limits task_cgroup_limits(const struct task *task);
 /* Starts to monitor the limits of a running task that the kernel does not enforce. */
-void task_enforce_limits(const struct task *task);
+void task_enforce_limits(struct task *task);
 /* A port that the scheduler chose for the task but another program holds; 0: there is none. */
 uint16_t task_port_in_use(const Clusterd__Wire__TaskOrder *order);
 
@@ -280,7 +288,8 @@ void task_set_forgotten(struct task *task, bool forgotten);
 void task_stop(struct task *task);
 void task_stop_because(struct task *task, const char *what, const char *why);
 void task_stop_with_cause(struct task *task, enum end_cause cause, const char *what, const char *why);
-void task_exceeded(void *allocations, uint64_t id, bool of_memory, const char *what, const char *why); /* for task_limits_create */
+void task_exceeded(void *allocations, uint64_t id, pid_t largest, const char *what,
+                   const char *why);                                 /* for task_limits_create */
 void task_note_usage(struct task *task, struct program_usage usage); /* it has used at least that much */
 void task_take_exit(struct task *task, const struct supervised_exit *how);
 void task_end_unstarted(struct task *task, const char *text);
@@ -342,6 +351,7 @@ struct task {
 	const char *program;              /* where it is, when it has come */
 	bool wants;                       /* it has not */
 	bool awaits_client;               /* it is `attached`, and lacks nothing else */
+	struct loop_timer *memory_timer;  /* This belongs to task_memory.c. It may be NULL. */
 	struct loop_timer *client_gone;   /* This stops an attached personal task. It is NULL for other tasks. */
 	struct supervised_streams *streams; /* those of its client, until it has started */
 	struct supervised *supervised;

@@ -321,6 +321,7 @@ void task_isolate(const struct task *task, struct supervised_options *options, s
 	request->program = to_slice(order->program->path);
 	request->memory = order->memory;
 	request->signal_alone = order->stop_alone;
+	request->is_batch = options->is_batch;
 	request->is_task = true;
 	request->new_volumes = ~order->created_volumes;
 	request->given_volumes = order->given_volumes;

@@ -86,6 +86,7 @@ static struct supervised_options supervision_of(const struct task *task)
 		.directory = task->directory,
 		.stop_signal = (int)task->order->stop_signal,
 		.stop_alone = task->order->stop_alone,
+		.is_batch = task->order->batch && !task->order->call->is_step && !task->order->attached,
 		.stop_grace = (msec)task->order->stop_grace_ms,
 		.limits = task_cgroup_limits(task),
 		.deadline = task->deadline,

@@ -40,6 +40,7 @@ struct subject {
 	uint64_t bytes;
 	uint64_t root_bytes;
 	uint64_t resident_bound; /* the sum of its resident set sizes, which is quick to read but too high */
+	const struct process *largest;
 	struct resident resident; /* its processes are measured only if the bound exceeds the limit */
 	UT_hash_handle hh;
 };
@@ -58,7 +59,7 @@ struct task_limits {
 	uint64_t resident;          /* bytes of the machine */
 	msec looked_at;
 	msec rest_until;
-	void (*exceeded)(void *context, uint64_t id, bool of_memory, const char *what, const char *why);
+	task_limit_exceeded *exceeded;
 	void *context;
 };
 
@@ -109,6 +110,8 @@ static void count_processes(struct close_look *look)
 			continue;
 		owner->count += look->processes.all[i].threads;
 		owner->resident_bound += look->processes.all[i].resident;
+		if (owner->largest == NULL || look->processes.all[i].resident > owner->largest->resident)
+			owner->largest = &look->processes.all[i];
 	}
 }
 
@@ -184,19 +187,19 @@ static void judge(const struct task_limits *limits, const struct subject *seen)
 	if (seen->limit.processes > 0 && seen->count > seen->limit.processes + seen->limit.uncounted) {
 		snprintf(text, sizeof text, "it had %" PRIu64 " processes and threads; the limit is %" PRIu64,
 		         seen->count - seen->limit.uncounted, seen->limit.processes);
-		limits->exceeded(limits->context, seen->limit.id, false, "too many processes", text);
-	} else if (resident_total(&seen->resident) > seen->limit.memory) {
+		limits->exceeded(limits->context, seen->limit.id, 0, "too many processes", text);
+	} else if (seen->largest != NULL && resident_total(&seen->resident) > seen->limit.memory) {
 		snprintf(text, sizeof text, "it used %" PRIu64 " bytes; the limit is %" PRIu64, resident_total(&seen->resident),
 		         seen->limit.memory);
-		limits->exceeded(limits->context, seen->limit.id, true, "out of memory", text);
+		limits->exceeded(limits->context, seen->limit.id, seen->largest->pid, "out of memory", text);
 	} else if (seen->limit.disk > 0 && seen->bytes > seen->limit.disk) {
 		snprintf(text, sizeof text, "its working directory used %" PRIu64 " bytes; the limit is %" PRIu64, seen->bytes,
 		         seen->limit.disk);
-		limits->exceeded(limits->context, seen->limit.id, false, "disk usage too high", text);
+		limits->exceeded(limits->context, seen->limit.id, 0, "disk usage too high", text);
 	} else if (seen->root_bytes > seen->limit.root_disk) {
 		snprintf(text, sizeof text, "its changes to the image used %" PRIu64 " bytes; the limit is %" PRIu64,
 		         seen->root_bytes, seen->limit.root_disk);
-		limits->exceeded(limits->context, seen->limit.id, false, "disk usage too high", text);
+		limits->exceeded(limits->context, seen->limit.id, 0, "disk usage too high", text);
 	}
 }
 
@@ -348,7 +351,7 @@ bool allocations_kill(struct allocations *allocations, uint64_t id, const char *
 	const struct task *task = task_find(allocations, id);
 	if (task == NULL || task->state != TASK_RUNNING)
 		return false;
-	task_exceeded(allocations, id, false, what, why);
+	task_exceeded(allocations, id, 0, what, why);
 	return true;
 }
 
@@ -419,7 +422,7 @@ static void on_time(void *context)
 /* ---- The door ---- */
 
 int task_limits_create(struct loop *loop, const char *directory,
-                       void (*exceeded)(void *context, uint64_t id, bool of_memory, const char *what, const char *why), void *context,
+                       task_limit_exceeded *exceeded, void *context,
                        struct task_limits **ret_limits, struct error *error)
 {
 	struct jobs *jobs;

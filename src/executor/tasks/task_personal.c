@@ -163,7 +163,7 @@ static const char *const *environment_of(const struct task *task, const Clusterd
                                          struct arena *arena)
 {
 	const char **own = task_environment(&task->allocations->options, task->order, "", arena);
-	size_t most = count_entries(input->variables) + 3;
+	size_t most = count_entries(input->variables) + 5;
 	for (size_t i = 0; own[i] != NULL; i++)
 		most++;
 	struct variables variables = {.arena = arena, .list = arena_alloc(arena, (most + 1) * sizeof(char *))};
@@ -177,6 +177,10 @@ static const char *const *environment_of(const struct task *task, const Clusterd
 	snprintf(limit, sizeof limit, "%" PRIu64, task->order->timeout_ms);
 	if (task->order->timeout_ms != 0)
 		variables_set(&variables, SLICE("CLUSTERD_TIMEOUT_MS"), slice_of(limit));
+	if (task->order->personal->nodes.len != 0)
+		variables_set(&variables, SLICE("CLUSTERD_NODES"), to_slice(task->order->personal->nodes));
+	if (task->order->personal->task_id != 0)
+		variables_set_number(&variables, "CLUSTERD_TASK_ID", task->order->personal->task_id);
 	return variables.list;
 }
 
@@ -194,9 +198,12 @@ static int name_output(const struct task *task, ProtobufCBinaryData pattern, boo
                        struct slice *ret_path, struct error *error)
 {
 	const Clusterd__Wire__TaskOrder *order = task->order;
-	const struct personal_task_names names = {order->job, order->task, to_slice(order->personal->label),
+	const struct personal_task_names names = {order->job,
+	                                          order->task,
+	                                          to_slice(order->personal->label),
 	                                          to_slice(order->personal->owner),
-	                                          slice_of(task->allocations->options.node_name)};
+	                                          slice_of(task->allocations->options.node_name),
+	                                          order->personal->task_id};
 	struct buffer path = BUFFER_EMPTY;
 	int code = personal_output_name(to_slice(pattern), is_errors, &names, &path, error);
 	*ret_path = keep(slice_of(buffer_string(&path)), arena);
@@ -245,7 +252,8 @@ int task_personal_prepare(struct task *task, const char *work, struct supervised
 	request->person.has_script = input->script.len != 0;
 	request->person.appends = input->appends || task->order->attempt > 1;
 	how->streams = task->streams;
-	if (!task->order->attached) {
+	bool follows_first = task->order->personal->nodes.len != 0 && task->order->task != 0;
+	if (!task->order->attached && !follows_first) {
 		code = name_output(task, input->output, false, arena, &request->person.output, error);
 		code = code != 0 ? code : name_output(task, input->errors, true, arena, &request->person.errors, error);
 	}
@@ -306,6 +314,20 @@ const char *const *allocations_personal_environment(struct allocations *allocati
 {
 	const struct task *task = task_find(allocations, id);
 	return task != NULL && task->personal != NULL ? entries_of(NULL, task->personal->variables, arena) : NULL;
+}
+
+uint32_t allocations_personal_cpus(struct allocations *allocations, uint64_t id)
+{
+	const struct task *task = task_find(allocations, id);
+	return task != NULL && task->personal != NULL ? (task->order->cpu + 999) / 1000 : 0;
+}
+
+uint64_t allocations_running_task_of(struct allocations *allocations, uint64_t job)
+{
+	const struct task *task = allocations->tasks;
+	while (task != NULL && (task_job(task) != job || task->state != TASK_RUNNING))
+		task = task->hh.next;
+	return task != NULL ? task->id : 0;
 }
 
 static bool has_switched(const char *directory)

@@ -10,6 +10,10 @@
 int allocations_check_person(struct allocations *allocations, uint64_t id, struct slice user, struct error *error);
 /* Returns the environment with which a personal task has started, or NULL for any other task. The list borrows from the task. */
 const char *const *allocations_personal_environment(struct allocations *allocations, uint64_t id, struct arena *arena);
+/* Returns the whole CPUs of a personal task that runs, or 0 for any other task. */
+uint32_t allocations_personal_cpus(struct allocations *allocations, uint64_t id);
+/* Returns a task of that job which runs on this node, or 0. */
+uint64_t allocations_running_task_of(struct allocations *allocations, uint64_t job);
 /* Notes that the client of an attached task has asked for its output. */
 void allocations_hear_client(struct allocations *allocations, uint64_t id);
 

@@ -23,12 +23,13 @@ struct cgroup_limits task_cgroup_limits(const struct task *task)
 	return (struct cgroup_limits){.cpu = task->order->cpu,
 	                              .cpu_limit = task->order->cpu_limit,
 	                              .memory = task->order->memory,
+	                              .spares_others = task->order->personal != NULL,
 	                              .processes = processes};
 }
 
 /* A restart of the service resets the cgroups of running tasks. Their limits can be restored, but the kernel then counts only memory
  * that is allocated afterwards, so adopted tasks are measured as well. */
-void task_enforce_limits(const struct task *task)
+void task_enforce_limits(struct task *task)
 {
 	const struct cgroup_limits limits = task_cgroup_limits(task);
 	bool by_kernel = (task->adopted || limits.memory > 0) && supervised_limit(task->supervised, &limits);
@@ -45,6 +46,8 @@ void task_enforce_limits(const struct task *task)
 	};
 	task_limits_add(task->allocations->limits, &limit);
 	mem_free(limit.directory);
+	if (by_kernel && limits.spares_others)
+		task_memory_watch_kernel(task);
 }
 
 static bool is_in_use(uint16_t port)

@@ -85,6 +85,7 @@ void task_release(struct task *task)
 	loop_timer_destroy(task->timeout);
 	loop_timer_destroy(task->again);
 	loop_timer_destroy(task->client_gone);
+	loop_timer_destroy(task->memory_timer);
 	task_files_destroy(task);
 	task_templates_destroy(task);
 	supervised_release(task->supervised);
@@ -135,7 +136,8 @@ void task_note_usage(struct task *task, struct program_usage usage)
 void task_take_exit(struct task *task, const struct supervised_exit *how)
 {
 	/* A task that this node has stopped for a reason has failed, even if it exits with code 0. */
-	task->exit_code = task->text[0] != '\0' && how->code == 0 ? -1 : how->code;
+	bool has_outlived_memory = how->out_of_memory && task->order != NULL && task->order->personal != NULL;
+	task->exit_code = (task->text[0] != '\0' || has_outlived_memory) && how->code == 0 ? -1 : how->code;
 	task->failed = task->exit_code != 0 && (!task->stopping || task->text[0] != '\0');
 	task->exit_signal = how->signal;
 	task->lost = how->lost;
@@ -183,8 +185,10 @@ void task_stop_with_cause(struct task *task, enum end_cause cause, const char *w
 {
 	if (task->stopping)
 		return;
-	snprintf(task->text, sizeof task->text, "%s: %s", what, why);
-	task->report.end_cause = cause;
+	if (task->report.end_cause == END_CAUSE_NONE) { /* A personal task outlives its lack of memory for a moment. */
+		snprintf(task->text, sizeof task->text, "%s: %s", what, why);
+		task->report.end_cause = cause;
+	}
 	task_stop(task);
 }
 
@@ -242,11 +246,16 @@ static void on_unwell(void *context, const char *why)
 }
 
 /* There is no grace period, in which the task would use even more. */
-void task_exceeded(void *context, uint64_t id, bool of_memory, const char *what, const char *why)
+void task_exceeded(void *context, uint64_t id, pid_t largest, const char *what, const char *why)
 {
 	struct task *task = task_find(context, id);
+	bool of_memory = largest != 0;
 	if (task == NULL || task->supervised == NULL)
 		return;
+	if (of_memory && task->order->personal != NULL && !task->stopping) {
+		task_memory_exceeded(task, largest, why);
+		return;
+	}
 	task->report.out_of_memory |= of_memory && !task->stopping;
 	if (of_memory)
 		task_note_usage(task, (struct program_usage){.peak_memory = task->order->memory});

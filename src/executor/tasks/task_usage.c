@@ -116,7 +116,8 @@ uint64_t task_usage_cpu_since(const struct task_usage *task, const struct task_u
 void task_usage_prepare(const struct allocations *allocations, uint64_t job, struct buffer *tasks)
 {
 	for (const struct task *task = allocations->tasks; task != NULL; task = task->hh.next) {
-		const struct task_usage entry = {.pid = task->pid, .id = task->id};
+		const struct task_usage entry = {
+			.pid = task->pid, .id = task->id, .peak_memory = task->usage.peak_memory};
 		if (task_job(task) == job && task->supervised != NULL && task->pid > 0)
 			buffer_append(tasks, &entry, sizeof entry);
 	}
@@ -146,6 +147,7 @@ void task_usage_measure(struct buffer *tasks)
 		json_write_double(&json, "cpu", (double)percent / 100);
 		json_write_uint(&json, "cpu_ms", all[i].cpu_ms);
 		json_write_uint(&json, "memory", resident_total(&all[i].memory));
+		json_write_uint(&json, "peak_memory", all[i].peak_memory);
 		json_end_object(&json);
 	}
 	json_end_array(&json);

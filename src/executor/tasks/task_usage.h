@@ -11,8 +11,9 @@ struct task_usage {
 	uint64_t id;
 	const char *job; /* its name */
 	uint32_t version;
-	bool adopted; /* an earlier daemon started it */
-	pid_t pid;    /* 0: it does not run */
+	bool adopted;         /* an earlier daemon started it */
+	pid_t pid;            /* 0: it does not run */
+	uint64_t peak_memory; /* task_usage_prepare sets this to the most of the earlier samples. */
 	/* The measurements. */
 	pid_t supervisor; /* 1 or less: the task has exited, and the others mean nothing */
 	uint64_t cpu_ms;  /* since it started */

@@ -20,7 +20,7 @@ static inline struct groups_state *state_of(const struct placing *placing)
 
 void groups_note(struct placing *placing, const struct job *job)
 {
-	if (!job->definition->job->group || job->state != JOB_PENDING)
+	if (!job->definition->job->group || job->state != JOB_PENDING || job_is_personal(job))
 		return;
 	for (size_t i = 0; i < state_of(placing)->jobs.count; i++) {
 		if (state_of(placing)->jobs.list[i] == job->id) {

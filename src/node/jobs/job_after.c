@@ -28,9 +28,7 @@ static inline struct job_after_state *state_of(const struct placing *placing)
 	return placing->states[PART_JOB_AFTER];
 }
 
-enum verdict_after { IS_MET, IS_ACTIVE, IS_UNKNOWN_YET, IS_NEVER_MET };
-
-static bool is_foreign(const struct node *node, const struct definition *waiting, uint64_t id)
+bool job_after_is_foreign(const struct node *node, const struct definition *waiting, uint64_t id)
 {
 	const struct job *job = machine_job(node->machine, id);
 	char prefix[NAME_PREFIX_SIZE];
@@ -40,12 +38,14 @@ static bool is_foreign(const struct node *node, const struct definition *waiting
 	       !slice_is(name_prefix(waiting->name), prefix);
 }
 
-static enum verdict_after judge(const struct node *node, struct job_condition condition, struct buffer *why)
+enum after_verdict job_after_judge(const struct node *node, struct job_condition condition, struct buffer *why)
 {
 	static const char *const wanted[] = {
 		[AFTER_SUCCESS] = "completed", [AFTER_FAILURE] = "failed", [AFTER_END] = "ended"};
 	struct buffer state = BUFFER_EMPTY, error = BUFFER_EMPTY;
-	enum verdict_after verdict = IS_ACTIVE;
+	enum after_verdict verdict = IS_ACTIVE;
+	if (condition.outcome == AFTER_EACH)
+		return IS_MET;
 	if (machine_job(node->machine, condition.job) == NULL) {
 		int found = catalog_job_state(node->catalog, condition.job, &state, &error);
 		bool has_completed = slice_is(buffer_slice(&state), "completed");
@@ -70,19 +70,19 @@ static enum verdict_after judge(const struct node *node, struct job_condition co
 }
 
 /* Returns the worst verdict, and explains the first condition that has it. */
-static enum verdict_after judge_all(const struct node *node, const struct job *job, struct buffer *why)
+static enum after_verdict judge_all(const struct node *node, const struct job *job, struct buffer *why)
 {
 	const struct job_settings *settings = job->definition->job;
-	enum verdict_after worst = IS_MET;
+	enum after_verdict worst = IS_MET;
 	uint32_t worst_at = 0;
 	for (uint32_t i = 0; i < settings->after_count && worst != IS_NEVER_MET; i++) {
-		enum verdict_after verdict = is_foreign(node, job->definition, settings->after[i].job)
+		enum after_verdict verdict = job_after_is_foreign(node, job->definition, settings->after[i].job)
 		                                     ? IS_MET
-		                                     : judge(node, settings->after[i], NULL);
+		                                     : job_after_judge(node, settings->after[i], NULL);
 		worst_at = verdict > worst ? i : worst_at;
 		worst = verdict > worst ? verdict : worst;
 	}
-	return worst != IS_MET && why != NULL ? judge(node, settings->after[worst_at], why) : worst;
+	return worst != IS_MET && why != NULL ? job_after_judge(node, settings->after[worst_at], why) : worst;
 }
 
 /* Returns the job that a serial job waits for, or 0. If the catalog fails, that is the job itself. */
@@ -101,7 +101,9 @@ bool job_after_explain(const struct node *node, const struct job *job, struct bu
 	uint64_t namesake = find_namesake(node, job);
 	if (namesake != 0)
 		buffer_format(why, "it starts after job %" PRIu64 ", which has the same name, has ended", namesake);
-	return namesake != 0;
+	else if (job_delay_left(node, job) > 0)
+		buffer_format(why, "its `delay` ends in %lld s", (long long)(job_delay_left(node, job) + 999) / 1000);
+	return namesake != 0 || job_delay_left(node, job) > 0;
 }
 
 /* Makes `job` wait for the end of the job `id`. Returns false if that job has ended already. */
@@ -129,7 +131,7 @@ void job_after_watch(struct node *node, const struct job *job)
 
 bool job_after_holds(struct node *node, const struct job *job)
 {
-	enum verdict_after verdict = judge_all(node, job, NULL);
+	enum after_verdict verdict = judge_all(node, job, NULL);
 	uint64_t namesake = verdict == IS_MET ? find_namesake(node, job) : 0;
 	if (namesake != 0)
 		verdict = namesake != job->id && watch(node, job, namesake) ? IS_ACTIVE : IS_UNKNOWN_YET;
@@ -137,7 +139,7 @@ bool job_after_holds(struct node *node, const struct job *job)
 		job_order_poll(node, job->id);
 	if (verdict == IS_NEVER_MET)
 		ids_add(&state_of(node->placing)->doomed, job->id);
-	return verdict != IS_MET;
+	return verdict != IS_MET || job_delay_holds(node, job);
 }
 
 static void forget(struct placing *placing, struct awaited *awaited)
@@ -167,8 +169,8 @@ int job_after_check(const struct node *node, const struct definition *job, struc
 	int code = 0;
 	for (uint32_t i = 0; i < settings->after_count && code == 0; i++) {
 		uint64_t id = settings->after[i].job;
-		if (is_foreign(node, job, id) || (machine_job(node->machine, id) == NULL &&
-		                                  catalog_job_state(node->catalog, id, &state, &reason) == 0))
+		if (job_after_is_foreign(node, job, id) || (machine_job(node->machine, id) == NULL &&
+		                                            catalog_job_state(node->catalog, id, &state, &reason) == 0))
 			code = error_set(
 				error, ERR_NOT_FOUND,
 				"there is no job %" PRIu64 " to start after; it has expired, or has never existed", id);

@@ -13,6 +13,7 @@
 
 /* A lost personal task fails instead of moving, so an early verdict gains nothing, and costs all its work. */
 #define PERSONAL_LOST_AFTER_MS 300000
+#define PERSONAL_GROUP_LOST_AFTER_MS 60000 /* Its steps have been given up by then, and it keeps other nodes idle. */
 
 #define RECHECK_MS 1000 /* the setting may change */
 #define CONTINUE_MS 100 /* after a full command, or while entries are being applied */
@@ -44,12 +45,14 @@ static void note_absence(struct tenant *tenant, const struct node_use *use, msec
 static msec patience(const struct node *node, const struct allocation *allocation)
 {
 	const struct job_settings *settings = allocation->definition->job;
-	if (allocation_is_unwanted(allocation) && !settings->fail_lost)
+	bool is_helper = job_is_personal_group(allocation->job) && allocation->task != 0;
+	if (allocation_is_unwanted(allocation) && (!settings->fail_lost || is_helper))
 		return 0; /* there is nothing to keep, and the node stops it when it returns */
 	bool own = settings->lost_after != JOB_LOST_AFTER_UNSET;
 	msec usual = machine_settings(node->machine)->lost_after;
-	if (!own && job_is_personal(allocation->job) && usual < PERSONAL_LOST_AFTER_MS)
-		return PERSONAL_LOST_AFTER_MS;
+	msec least = settings->group ? PERSONAL_GROUP_LOST_AFTER_MS : PERSONAL_LOST_AFTER_MS;
+	if (!own && job_is_personal(allocation->job) && usual < least)
+		return least;
 	return own ? settings->lost_after : usual;
 }
 

@@ -237,10 +237,15 @@ static void tell_job(struct node *node, const struct job *job, bool anew)
 	if (job->definition->job->group && job->live > 0)
 		return; /* the scheduler gets it once all of it waits */
 	job_role_tell(node, job);
-	tell_tasks(placing, job, job->next_task);
-	for (waiting = job->waiting; waiting != NULL; waiting = waiting->hh.next)
-		scheduler_task_waits(placing->scheduler, job->id, waiting->task,
-		                     anew ? 0 : monotonic(node, waiting->due_ms));
+	bool follows_tasks = job_follows_tasks(job);
+	tell_tasks(placing, job, follows_tasks ? job->count : job->next_task);
+	for (waiting = job->waiting; waiting != NULL; waiting = waiting->hh.next) {
+		if (!follows_tasks || waiting->attempts > 0)
+			scheduler_task_waits(placing->scheduler, job->id, waiting->task,
+			                     anew ? 0 : monotonic(node, waiting->due_ms));
+	}
+	if (follows_tasks)
+		later_starts_follow(placing, job);
 	avoided_nodes_tell(node, job);
 	job_after_watch(node, job);
 	job_review_hold(node, job);

@@ -270,7 +270,19 @@ struct slice job_failed_need(const struct node *node, const struct job *job); /*
 bool job_order_holds(struct node *node, const struct job *job); /* the same, and reviews the hold until it ends */
 void job_order_poll(struct node *node, uint64_t job); /* reviews its hold and tries to place it again, shortly */
 
+/* later_starts.c */
+msec job_delay_left(const struct node *node, const struct job *job);
+bool job_delay_holds(struct node *node,
+                     const struct job *job);   /* If it does, the job is reviewed when the delay ends. */
+bool job_follows_tasks(const struct job *job); /* It has the condition `each`. */
+/* Call this when the scheduler gets such a job, without its tasks that have had no attempt. */
+void later_starts_follow(struct placing *placing, const struct job *job);
+
 /* job_after.c */
+enum after_verdict { IS_MET, IS_ACTIVE, IS_UNKNOWN_YET, IS_NEVER_MET };
+/* `why` may be NULL. The condition `each` holds up single tasks, so for the job it is always met. */
+enum after_verdict job_after_judge(const struct node *node, struct job_condition condition, struct buffer *why);
+bool job_after_is_foreign(const struct node *node, const struct definition *waiting, uint64_t id);
 int job_after_check(const struct node *node, const struct definition *job, struct error *error);
 void job_after_watch(struct node *node, const struct job *job); /* Call this when the scheduler gets the job. */
 void job_after_note_end(struct node *node, uint64_t ended);

@@ -14,6 +14,7 @@ static const struct part {
 	[PART_LOSSES] = {losses_create, NULL, losses_turn, losses_deadline, false},
 	[PART_TRAFFIC] = {traffic_create, traffic_clear, traffic_turn, traffic_deadline, false},
 	[PART_JOB_ORDER] = {job_order_create, job_order_clear, job_order_turn, job_order_deadline, false},
+	[PART_LATER_STARTS] = {later_starts_create, later_starts_clear, later_starts_turn, later_starts_deadline, true},
 	[PART_JOB_AFTER] = {job_after_create, job_after_clear, job_after_turn, job_after_deadline, false},
 	[PART_TEMPLATES] = {templates_create, templates_clear, templates_turn, templates_deadline, false},
 	[PART_VOLUME_STAMPS] = {volume_stamps_create, NULL, volume_stamps_turn, volume_stamps_deadline, false},

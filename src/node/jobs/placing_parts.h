@@ -10,6 +10,7 @@ enum placing_part {
 	PART_LOSSES,
 	PART_TRAFFIC,
 	PART_JOB_ORDER,
+	PART_LATER_STARTS,
 	PART_JOB_AFTER,
 	PART_TEMPLATES,
 	PART_VOLUME_STAMPS,
@@ -57,6 +58,11 @@ void *job_after_create(void);
 void job_after_clear(struct placing *placing);
 void job_after_turn(struct node *node);
 msec job_after_deadline(const struct node *node);
+
+void *later_starts_create(void);
+void later_starts_clear(struct placing *placing);
+void later_starts_turn(struct node *node);
+msec later_starts_deadline(const struct node *node);
 
 void *templates_create(void);
 void templates_clear(struct placing *placing);

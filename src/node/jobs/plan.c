@@ -438,6 +438,11 @@ const char *plan_why(const struct node *node, const struct job *job, struct buff
 		reason = "drain";
 	if (reason == NULL && (waiting > 0 || !explain_update(node, job, why)))
 		scheduler_explain(node->placing->scheduler, job->id, why);
+	if (why->size == 0 && waiting > 0 && job_follows_tasks(job)) {
+		reason = "other_job";
+		buffer_append_string(
+			why, "each task starts after the task with its index has completed in the jobs of `after`");
+	}
 	if (why->size != 0 && (reason == NULL || strcmp(reason, "volume") == 0))
 		ports_name_holders(node, job, why);
 	if (why->size != 0 && (reason == NULL || strcmp(reason, "volume") == 0 || strcmp(reason, "drain") == 0))

@@ -3,27 +3,24 @@
 #include "catalog/tables/jobs/personal_jobs.h"
 #include "node/jobs/placing_internal.h"
 #include "records/bytes.h"
+#include "records/personal_task.h"
 
 static ProtobufCBinaryData keep(const struct buffer *buffer, struct arena *arena)
 {
 	return (ProtobufCBinaryData){buffer->size, (uint8_t *)arena_string(arena, buffer_slice(buffer))};
 }
 
-/* Without the variable, CUDA would offer the task the GPUs that other people have reserved. */
-static void hide_gpus(const struct node_use *use, const struct job_settings *settings, Clusterd__Wire__TaskOrder *order,
-                      struct arena *arena)
+static void describe_group(const struct allocation *allocation, Clusterd__Wire__TaskOrder *order, struct arena *arena)
 {
-	struct resource_ids declared;
-	if (use == NULL || use->resources == NULL ||
-	    resource_ids_parse(text_slice(use->resources), &declared, NULL) != 0 ||
-	    resource_ids_count(&declared, SLICE(RESOURCE_GPU)) == 0 ||
-	    resource_request_count(&settings->resources, SLICE(RESOURCE_GPU)) > 0)
-		return;
-	order->n_env = 1; /* A personal job cannot have the setting `env`. */
-	order->env = arena_alloc(arena, sizeof(void *));
-	order->env[0] = arena_alloc(arena, sizeof **order->env);
-	clusterd__wire__task_variable__init(order->env[0]);
-	order->env[0]->name = BYTES("CUDA_VISIBLE_DEVICES");
+	struct buffer names = BUFFER_EMPTY;
+	for (uint32_t task = 0; task < allocation->job->count; task++) {
+		const struct allocation *other;
+		HASH_FIND(by_task, allocation->job->allocations, &task, sizeof task, other);
+		buffer_format(&names, "%s%s", task > 0 ? "," : "", other != NULL ? other->use->name : "");
+	}
+	order->personal->nodes = keep(&names, arena);
+	order->attached = order->attached && allocation->task == 0;
+	buffer_finish(&names);
 }
 
 void task_order_add_personal(struct node *node, const struct allocation *allocation, Clusterd__Wire__TaskOrder *order,
@@ -46,6 +43,9 @@ void task_order_add_personal(struct node *node, const struct allocation *allocat
 	personal->envelope = keep(&job.envelope, arena);
 	personal->confined = allocation->definition->job->is_confined;
 	personal->by_writer = allocation->definition->job->by_writer;
-	hide_gpus(machine_node(node->machine, allocation->node), allocation->definition->job, order, arena);
+	if (job_is_personal_group(allocation->job))
+		describe_group(allocation, order, arena);
+	if (allocation->definition->job->task_ids)
+		personal->task_id = personal_task_id(allocation->job->id, allocation->task);
 	catalog_personal_job_finish(&job);
 }

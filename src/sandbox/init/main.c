@@ -127,6 +127,8 @@ static int execute(const struct init *init)
 static void note_start(struct init *init, pid_t pid, pid_t session)
 {
 	command_processes_init(&init->command, pid, pid, session);
+	if (init->order->is_batch)
+		command_processes_await(&init->command, AWAITS_READERS);
 	if (init->outputs.size != 0)
 		command_processes_await_writers(&init->command, init->outputs_directory, init->outputs, STDOUT_FILENO);
 }
@@ -172,7 +174,8 @@ static void update(struct init *init)
 static void pass_signal(struct init *init, int number)
 {
 	bool alone = init->order->signal_alone;
-	if (init->command.pid == 0 && init->command.awaited != AWAITS_WRITERS)
+	if (init->command.pid == 0 && init->command.awaited != AWAITS_WRITERS &&
+	    init->command.awaited != AWAITS_READERS)
 		return;
 	if ((number & INIT_SIGNAL_STOPS) != 0)
 		command_processes_stop(&init->command, number & ~INIT_SIGNAL_STOPS, alone);

@@ -37,6 +37,7 @@ struct init_order {
 	uint32_t contained;       /* an OCI runtime starts init, as process 1 */
 	uint32_t signaled;        /* such an init sets this in the file if its exit code stands for a signal */
 	uint32_t replaces;        /* init executes the command in its own process */
+	uint32_t is_batch;        /* The rules of AWAITS_READERS apply. */
 	uint32_t signal_alone;    /* signals go to the command, not to its process group */
 	uint32_t terminal;        /* see process/terminal.h */
 	uint32_t attended;        /* see struct isolation_request */

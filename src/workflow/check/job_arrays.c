@@ -41,9 +41,16 @@ void job_max_running(struct setting_context *context, const struct syntax_settin
 
 void job_requeue(struct setting_context *context, const struct syntax_setting *setting)
 {
-	if (settings_get(context, "group") != NULL)
+	const struct job_settings *job = context->definition->job;
+	if (settings_get(context, "group") == NULL)
+		return;
+	if (job->group_policy != JOB_GROUP_STOP || context->checker->version < FEATURE_PERSONAL_GROUPS)
 		diagnostics_error(context->checker->diagnostics, setting->key.span,
-		                  "`requeue` cannot be combined with `group`");
+		                  "`requeue` cannot be combined with `group`%s",
+		                  context->checker->version < FEATURE_PERSONAL_GROUPS ? "" : ", unless that is `stop`");
+	else
+		check_needs_version(context->checker, FEATURE_PERSONAL_GROUPS, setting->key.span,
+		                    "`requeue` in a group");
 }
 
 static uint32_t count_ids(const struct syntax_value *value)
@@ -55,12 +62,21 @@ static void add_conditions(const struct setting_context *context, const struct s
 {
 	struct job_settings *job = context->definition->job;
 	enum job_outcome outcome = AFTER_SUCCESS;
-	while (outcome <= AFTER_END && !slice_is(entry->key.text, job_outcome_names[outcome]))
+	while (outcome <= AFTER_EACH && !slice_is(entry->key.text, job_outcome_names[outcome]))
 		outcome++;
-	if (outcome > AFTER_END) {
+	bool has_each = context->checker->version >= FEATURE_BATCH_STARTS;
+	if (outcome > (has_each ? AFTER_EACH : AFTER_END)) {
 		diagnostics_error(context->checker->diagnostics, entry->key.span,
-		                  "`after` has only `success`, `failure` and `end`");
+		                  "`after` has only `success`, `failure`%s",
+		                  has_each ? ", `end` and `each`" : " and `end`");
 		return;
+	}
+	if (outcome == AFTER_EACH) {
+		check_needs_version(context->checker, FEATURE_BATCH_STARTS, entry->key.span, "`each`");
+		if (job->group || job->placement == JOB_RANDOM)
+			diagnostics_error(
+				context->checker->diagnostics, entry->key.span,
+				"`each` starts tasks one by one, so it excludes `group` and `placement = random`");
 	}
 	for (uint32_t i = 0; i < count_ids(entry->value); i++) {
 		const struct syntax_value *item = entry->value->kind == SYNTAX_VALUE_LIST ? entry->value->items[i]

@@ -178,8 +178,8 @@ struct job_worker {
 	struct slice prepare;   /* a shell command that runs once for each build on each node; empty: none */
 };
 
-/* A job that was stopped has failed. */
-enum job_outcome { AFTER_SUCCESS, AFTER_FAILURE, AFTER_END };
+/* A job that was stopped has failed. With AFTER_EACH, each task waits for the success of the task that has its index. */
+enum job_outcome { AFTER_SUCCESS, AFTER_FAILURE, AFTER_END, AFTER_EACH };
 
 /* One condition of the setting `after`. */
 struct job_condition {

@@ -5,7 +5,7 @@
 #include "workflow/jobs/job.h"
 
 static const char *const job_outcome_names[] = {
-	[AFTER_SUCCESS] = "success", [AFTER_FAILURE] = "failure", [AFTER_END] = "end"};
+	[AFTER_SUCCESS] = "success", [AFTER_FAILURE] = "failure", [AFTER_END] = "end", [AFTER_EACH] = "each"};
 #define OUTCOME_COUNT (sizeof job_outcome_names / sizeof *job_outcome_names)
 
 #endif

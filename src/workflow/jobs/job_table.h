@@ -67,7 +67,7 @@
 	      .flags = YAML_SCALARS | YAML_IMAGE | NOT_FOR_RUN) \
 	OTHER(serves, job_serves, FEATURE_REPLICAS, SERVING_JOBS, .flags = YAML_SCALARS | NOT_FOR_RUN) \
 	OTHER(group, job_group, 0, COUNTED_JOBS("its nodes change over time, but the tasks of a group start together"), \
-	      .flags = YAML_WORDS) \
+	      .flags = YAML_WORDS | FOR_PEOPLE) \
 	SCALAR(register_timeout, DURATION, 1, JOB_DELAY_MAX, 30000, 0, COUNTED_JOBS("only a `group` registers")) \
 	TASK(workers, INTEGER, 1, JOB_WORKERS_MAX, 1, 0, ANY_JOB, .flags = FOR_PEOPLE) \
 	OTHER(schedule, job_schedule, 0, SCHEDULED_JOBS, .flags = NOT_FOR_RUN) \
@@ -90,7 +90,7 @@
 	OTHER(idle, job_worker_idle, FEATURE_BUILDS, ANY_JOB, .flags = NOT_FOR_RUN) \
 	OTHER(workflows, job_worker_workflows, FEATURE_BUILDS, ANY_JOB, .flags = NOT_FOR_RUN) \
 	OTHER(init, job_init, FEATURE_CONTAINERS, ANY_JOB, .flags = YAML_SCALARS) \
-	OTHER(stop_children, job_stop_children, FEATURE_CONTAINERS, ANY_JOB, .flags = YAML_SCALARS) \
+	OTHER(stop_children, job_stop_children, FEATURE_CONTAINERS, ANY_JOB, .flags = YAML_SCALARS | FOR_PEOPLE) \
 	OTHER(root_disk, job_root_disk, FEATURE_CONTAINERS, ANY_JOB, .flags = YAML_SCALARS) \
 	OTHER(read_only_root, job_read_only_root, FEATURE_CONTAINERS, ANY_JOB, .flags = YAML_SCALARS) \
 	OTHER(directory, job_directory, FEATURE_CONTAINERS, ANY_JOB, .flags = YAML_IMAGE) \
@@ -132,7 +132,11 @@
 	       .apply = job_requeue, .flags = NOT_FOR_RUN | FOR_PEOPLE) \
 	OTHER(trusted, setting_trusted, FEATURE_DEFAULT_ISOLATION, ANY_JOB, .flags = YAML_SCALARS) \
 	OTHER(access, job_access, FEATURE_DEFAULT_ISOLATION, ANY_JOB, .flags = YAML_WORDS) \
-	OTHER(script, job_script, FEATURE_SCRIPTS, ANY_JOB)
+	OTHER(script, job_script, FEATURE_SCRIPTS, ANY_JOB) \
+	SCALAR(delay, DURATION, 0, DURATION_MAX_MS, 0, FEATURE_BATCH_STARTS, \
+	       ONLY_JOBS(1U << JOB_BATCH, "only a batch job can begin later"), .flags = NOT_FOR_RUN | FOR_PEOPLE) \
+	SCALAR(task_ids, BOOLEAN, 0, 1, false, FEATURE_BATCH_STARTS, \
+	       ONLY_JOBS(1U << JOB_BATCH, "only the tasks of an array can have ids"), .flags = NOT_FOR_RUN | FOR_PEOPLE)
 
 #define SETTING_SKIP(...)
 

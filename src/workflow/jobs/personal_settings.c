@@ -15,8 +15,10 @@ struct stated {
 	bool cpu, retries, on_lost;
 };
 
-static bool is_for_people(struct slice key)
+static bool is_for_people(uint64_t version, struct slice key)
 {
+	if (version < FEATURE_PERSONAL_GROUPS && (slice_is(key, "group") || slice_is(key, "stop_children")))
+		return false;
 	for (size_t i = 0; i < job_rule_count; i++) {
 		if (slice_is(key, job_rules[i].name))
 			return (job_rules[i].flags & FOR_PEOPLE) != 0;
@@ -24,7 +26,7 @@ static bool is_for_people(struct slice key)
 	return true; /* The checker refuses an unknown setting, and suggests a known one. */
 }
 
-static int check_keys(const struct syntax_file *file, struct stated *stated, struct error *error)
+static int check_keys(uint64_t version, const struct syntax_file *file, struct stated *stated, struct error *error)
 {
 	if (file->declaration_count != 1)
 		return error_set(error, ERR_INVALID,
@@ -32,7 +34,7 @@ static int check_keys(const struct syntax_file *file, struct stated *stated, str
 	const struct syntax_settings *settings = file->declarations[0].settings;
 	for (uint32_t i = 0; i + 1 < settings->count; i++) {
 		struct slice key = settings->entries[i].key.text;
-		if (!is_for_people(key))
+		if (!is_for_people(version, key))
 			return error_set(error, ERR_DENIED, "a personal job cannot have the setting `%.*s`",
 			                 SLICE_ARGS(key));
 		stated->cpu |= slice_is(key, "cpu");
@@ -43,13 +45,13 @@ static int check_keys(const struct syntax_file *file, struct stated *stated, str
 }
 
 /* A text that cannot be parsed is left to the compiler, which explains why. */
-static int check_syntax(struct slice text, struct stated *stated, struct error *error)
+static int check_syntax(uint64_t version, struct slice text, struct stated *stated, struct error *error)
 {
 	struct source source = {.path = SLICE(""), .text = text};
 	struct syntax syntax = {0};
 	struct diagnostics diagnostics = {0};
 	int parsed = parser_parse(&source, 1, &syntax, &diagnostics, NULL);
-	int code = parsed == 0 ? check_keys(&syntax.files[0], stated, error) : 0;
+	int code = parsed == 0 ? check_keys(version, &syntax.files[0], stated, error) : 0;
 	if (parsed == 0 || parsed == ERR_INVALID)
 		syntax_finish(&syntax);
 	diagnostics_finish(&diagnostics);
@@ -103,7 +105,7 @@ int personal_definition_compile(uint64_t version, const struct personal_job *job
 		                 PERSONAL_SETTINGS_MAX);
 	buffer_format(&text, SOURCE_FORMAT, SLICE_ARGS(job->settings));
 	int code = personal_check_owner(job->owner, error);
-	code = code != 0 ? code : check_syntax(buffer_slice(&text), &stated, error);
+	code = code != 0 ? code : check_syntax(version, buffer_slice(&text), &stated, error);
 	code = code != 0 ? code : compile(version, buffer_slice(&text), &ret_compiled->registration, error);
 	buffer_finish(&text);
 	if (code != 0)
@@ -119,7 +121,8 @@ int personal_definition_compile(uint64_t version, const struct personal_job *job
 	settings->cpu = stated.cpu ? settings->cpu : DEFAULT_CPU;
 	settings->retries = stated.retries ? settings->retries : 0;
 	settings->fail_lost |= !stated.on_lost; /* The lost copy may still write to the same files. */
-	if (job->by_writer) {                   /* An older node would not limit the owner. */
+	/* An older node would not limit the owner, and would tell a task neither its group nor its id. */
+	if (job->by_writer || settings->group || settings->task_ids) {
 		settings->on = job_tags_without(settings, job_tag_before(FEATURE_DEFAULT_ISOLATION),
 		                                &ret_compiled->registration.unit->arena);
 		settings->on_count++;

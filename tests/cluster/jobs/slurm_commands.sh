@@ -30,7 +30,7 @@ same "a task knows what it has" "$(of a job logs "$id")" '2 64 GPU-8932f937 "x" 
 same "its request is recorded" "$(value_of a "SELECT cpu || ' ' || priority AS x FROM attempt_usage AS u JOIN job ON job.id = u.job")" "1050 52"
 id=$(submit -- "$print")
 of a job wait "$id"
-same "without options it has nothing" "$(of a job logs "$id")" 'none none none '
+same "without options it has nothing" "$(of a job logs "$id")" 'none none  '
 for file in _run.sh Übung.sh; do
 	cp "$work/run" "$work/$file"
 	id=$(of a submit "$work/$file" --cpu .5 -- true)
@@ -39,6 +39,30 @@ for file in _run.sh Übung.sh; do
 done
 has "a variable that hides the GPUs warns" "$(submit --gpus 1 --env CUDA_VISIBLE_DEVICES=0 -- true 2>&1)" "replaces the ids"
 has "a time limit ends a task" "$(of a job wait "$(submit --no-wait --time-limit 100ms -- 'exec sleep 100')" 2>&1)" "time"
+
+# What a script leaves behind, at its end and at a stop, under the supervisor and under the init of a sandbox.
+cat >"$work/reader.sh" <<'END'
+#!/bin/bash
+exec > >(sleep 0.5; wc -l)
+sleep 1000 &
+seq 1000
+END
+cat >"$work/saver.sh" <<'END'
+#!/bin/bash
+timeout 1000 sh -c 'trap "trap \"\" TERM; sleep 0.3; echo saved; exit" TERM; echo ready; while :; do sleep 0.1; done' 2>/dev/null &
+wait
+END
+chmod +x "$work/reader.sh" "$work/saver.sh"
+for sandbox in false true; do
+	[ $sandbox = false ] || can_sandbox || continue
+	id=$(of a submit "$work/reader.sh" --no-wait --set sandbox=$sandbox)
+	of a job wait "$id"
+	same "a reader of a pipe can finish (sandbox = $sandbox)" "$(of a job logs "$id")" 1000
+	id=$(of a submit "$work/saver.sh" --no-wait --set sandbox=$sandbox --set stop_grace=1m)
+	until_true "a program runs under timeout" says ready job logs "$id"
+	of a job stop "$id" >/dev/null
+	until_true "and gets the stop signal, with time to save (sandbox = $sandbox)" says saved job logs "$id"
+done
 
 # --array, scontrol hold, release, update and requeue, squeue
 array=$(submit --array 5 --cpu 1 -- "until [ -e $work/go ]; do sleep 0.1; done; [ \$CLUSTERD_TASK != 0 ] || [ -e $work/fixed ]")

@@ -99,12 +99,12 @@ declare -A allowed=(
 	[cpu_limit]=1 [memory]=256MiB [processes]=100 [ports]='["web"]' [retries]=1 [backoff]=1s [backoff_max]=1m [timeout]=5m
 	[stop_signal]='"INT"' [stop_grace]=1s [workers]=2 [lost_after]=1m [on_lost]=fail [gpus]=1 [resources]='{license: 1}' [max_failures]=1
 	[timeout_signal]=$'{signal: "USR1", before: 1m}\ntimeout = 5m' [indexes]='"1,3"' [max_running]=1 [paused]=false
-	[attached]=false [serial]=true [requeue]=false
+	[attached]=false [serial]=true [requeue]=false [group]=stop [stop_children]=false [delay]=1s [task_ids]=true
 	[after]="{end: $mine}"
 )
 refused=(type parameters exec command files program env secrets disk user sandbox read_only writable image image_secret network
-	aliases outbound route metrics retries_within health serves group register_timeout schedule timezone overlap catch_up workflow
-	args update fence needs volumes templates on_change prepare move idle workflows init stop_children root_disk read_only_root
+	aliases outbound route metrics retries_within health serves register_timeout schedule timezone overlap catch_up workflow
+	args update fence needs volumes templates on_change prepare move idle workflows init root_disk read_only_root
 	directory host_name hosts project end_alone restart_on_success file_modes mounts backup capabilities allow_calls
 	ulimits sysctls keys trusted access)
 same "every job setting has a decision" "$(bin/as_person settings | sort)" "$(printf '%s\n' "${!allowed[@]}" "${refused[@]}" | sort)"

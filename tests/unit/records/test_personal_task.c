@@ -11,7 +11,7 @@
 /* `expected` is NULL if the pattern must be refused. */
 static void check(const char *pattern, bool is_errors, const char *label, const char *expected)
 {
-	const struct personal_task_names names = {12, 3, slice_of(label), SLICE("alice"), SLICE("n1")};
+	const struct personal_task_names names = {12, 3, slice_of(label), SLICE("alice"), SLICE("n1"), 16};
 	struct buffer name = BUFFER_EMPTY;
 	struct error error;
 	assert_int_equal(personal_output_name(slice_of(pattern), is_errors, &names, &name, &error),
@@ -27,6 +27,7 @@ static void patterns_are_expanded(void **state)
 	check("", false, "run.sh", "run.sh-12.3.out");
 	check("", true, "run.sh", "run.sh-12.3.err");
 	check("/logs/%u/%N-%4j_%2t.100%%", false, "x", "/logs/alice/n1-0012_03.100%");
+	check("%3J", false, "x", "016");
 	check("%x", false, "../a%j", ".._a%j");
 	check("%a", false, "x", NULL);
 	check("a%", false, "x", NULL);

@@ -9,6 +9,7 @@
 #include "base/json.h"
 #include "queries/jobs.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
@@ -23,6 +24,8 @@
 #define LOOK_MS 10 /* between two times when nothing has come; longer and longer, up to */
 #define LOOK_MAX_MS 200
 #define SIGN_MS 2000 /* between two signs of life while cannot write to the output */
+#define STEP_PATIENCE_MS 30000
+#define STEP_TIMEOUT_MS 5000 /* A request of a step is sent again after this long. */
 #define EXIT_BY_SIGNAL 128
 
 struct session {
@@ -43,6 +46,11 @@ struct session {
 static void look_at_input(struct session *session)
 {
 	struct pollfd look = {.fd = session->call->input, .events = POLLIN};
+	if (session->input_size == 0 && session->input_offset < session->call->preface.size) {
+		size_t left = session->call->preface.size - session->input_offset;
+		session->input_size = left < PIECE_SIZE ? left : PIECE_SIZE;
+		memcpy(session->input, session->call->preface.data + session->input_offset, session->input_size);
+	}
 	if (session->input_over || session->input_size > 0 || poll(&look, 1, 0) != 1)
 		return;
 	ssize_t size = read(look.fd, session->input, sizeof session->input);
@@ -70,7 +78,8 @@ static int begin(struct session *session, struct reply *ret_reply)
 {
 	const struct exec_call *call = session->call;
 	Clusterd__Wire__ExecOptions options = CLUSTERD__WIRE__EXEC_OPTIONS__INIT;
-	bool plain = call->user == NULL && call->directory == NULL && call->env_count == 0;
+	bool plain = call->user == NULL && call->directory == NULL && call->env_count == 0 && !call->is_step;
+	options.is_step = call->is_step;
 	options.argv = unconst(call->argv);
 	options.n_argv = call->argc;
 	options.user = unconst(call->user != NULL ? call->user : "");
@@ -119,7 +128,10 @@ static bool print_all(struct session *session, int descriptor, struct slice byte
 			reply_finish(&again);
 		if (!has_room)
 			continue;
-		ssize_t size = write(descriptor, bytes.data, bytes.size < PIPE_BUF ? bytes.size : PIPE_BUF); /* that much does not block */
+		/* PIPE_BUF bytes do not block. A piece ends with a line, because several sessions may share the descriptor. */
+		const char *end = bytes.size > PIPE_BUF ? memrchr(bytes.data, '\n', PIPE_BUF)
+		                                        : &bytes.data[bytes.size - 1];
+		ssize_t size = write(descriptor, bytes.data, end != NULL ? (size_t)(end + 1 - bytes.data) : PIPE_BUF);
 		if (size < 0 && errno != EINTR && errno != EAGAIN)
 			return false;
 		if (size > 0)
@@ -167,15 +179,20 @@ static void pause_for(struct session *session, msec wait)
 }
 
 /* An attached task outlives a connection. A node that does not answer either comes back or is declared failed, which is
- * another error. */
+ * another error. A step also waits for a node that has been declared failed, for as long as that node keeps the session. */
 static int go_on_patiently(struct session *session, struct reply *ret_reply)
 {
 	struct context *context = session->context;
+	msec since = client_clock(context->client);
 	for (bool warned = false;; warned = true) {
 		int code = go_on(session, false, ret_reply);
-		if (code != ERR_TIMEOUT || session->call->argc != 0 || interrupt_has_come() || is_late(session))
+		bool may_return = session->call->is_step
+		                          ? code != 0 && code != ERR_NOT_FOUND && code != ERR_DENIED &&
+		                                    client_clock(context->client) - since < STEP_PATIENCE_MS
+		                          : code == ERR_TIMEOUT && session->call->argc == 0;
+		if (!may_return || interrupt_has_come() || is_late(session))
 			return code;
-		if (!warned)
+		if (!warned && !session->call->is_step)
 			fprintf(stderr, "warning: waiting for the task's output: %s\n", context->error.text);
 		client_idle(context->client, client_clock(context->client) + LOOK_MAX_MS);
 	}
@@ -190,6 +207,8 @@ static int converse(struct session *session)
 	int code = attaches ? go_on_patiently(session, &reply) : begin(session, &reply);
 	if (attaches && code == ERR_NOT_FOUND)
 		return EXEC_NOT_WAITING;
+	if (session->call->is_step)
+		client_set_timeout(context->client, STEP_TIMEOUT_MS);
 	if (code == 0 && session->terminal != NULL && reply.response->exec->terminal)
 		exec_terminal_make_raw();
 	for (;;) {
@@ -205,10 +224,14 @@ static int converse(struct session *session)
 			reply_finish(&reply);
 			exec_terminal_restore();
 			fprintf(stderr, "clusterctl: cannot write to the output\n");
+			if (session->call->is_step && go_on(session, true, &reply) == 0)
+				reply_finish(&reply);
 			return EXIT_FAILED; /* it is killed when nobody asks for it */
 		}
 		if (interrupt_has_come()) { /* the caller has blocked the signal, to clean up first */
 			reply_finish(&reply);
+			if (session->call->is_step && go_on(session, true, &reply) == 0)
+				reply_finish(&reply);
 			exec_terminal_restore();
 			return EXIT_FAILED;
 		}
@@ -220,6 +243,8 @@ static int converse(struct session *session)
 		}
 		if (reply.response->exec->ended) {
 			exec_terminal_restore();
+			if (session->call->ret_has_ended != NULL)
+				*session->call->ret_has_ended = true;
 			int ended = attaches ? EXIT_DONE : exit_code_of(reply.response->exec);
 			reply_finish(&reply);
 			if (go_on(session, true, &reply) == 0)
@@ -240,6 +265,7 @@ int exec_run(struct context *context, const struct exec_call *call)
 	static struct session session;
 	Clusterd__Wire__ExecTerminal terminal = CLUSTERD__WIRE__EXEC_TERMINAL__INIT;
 	session = (struct session){.context = context, .call = call, .input_over = call->input < 0};
+	assert(call->input >= 0 || call->preface.size == 0);
 	session.exec = random_id();
 	if (call->terminal) {
 		session.terminal = &terminal;

@@ -32,6 +32,9 @@ struct exec_call {
 	int input; /* descriptors; -1: there is no input */
 	int output;
 	struct program *partner; /* at their other end; its messages are passed on meanwhile. May be NULL. */
+	struct slice preface;    /* The command reads this before the input. */
+	bool is_step;            /* This is as in ExecOptions. Such a session outlives a connection. */
+	bool *ret_has_ended;     /* Unless this is NULL, it becomes true when the node reports the command's end. */
 	msec deadline;           /* on the client's clock; 0: none */
 };
 

@@ -10,6 +10,7 @@
 #include "records/version.h"
 #include "records/bytes.h"
 #include "wire/personal_input.h"
+#include "workflow/jobs/personal_settings.h"
 
 #include <stdlib.h>
 
@@ -40,6 +41,20 @@ static int print_path(struct context *context, const Clusterd__Wire__PersonalInp
 	return code;
 }
 
+/* Returns 0 unless the job has the setting `task_ids`. */
+static uint64_t find_task_id(struct context *context, struct slice row, const struct personal_task_names *names)
+{
+	struct personal_definition compiled;
+	const struct personal_job job = {.owner = names->owner, .settings = slice_of(cell_text(context, row, 5))};
+	if (personal_definition_compile(MACHINE_VERSION, &job, &compiled, &context->error) != 0)
+		return 0;
+	const struct job_settings *settings = compiled.definition.job;
+	uint64_t id = settings->task_ids ? personal_task_id(names->job, job_task_at(&settings->indexes, names->task))
+	                                 : 0;
+	personal_definition_finish(&compiled);
+	return id;
+}
+
 int print_personal_logs(struct context *context, const struct arguments *arguments, const struct job_ref *job,
                         bool *ret_is_personal)
 {
@@ -53,12 +68,13 @@ int print_personal_logs(struct context *context, const struct arguments *argumen
 	print_error("job %s is a personal job, which writes to files; read them with cat or tail -f", job->text);
 	JSON_EACH (row, rows) {
 		bool is_placed = json_kind(json_at(row, 2)) != JSON_NULL;
-		const struct personal_task_names names = {
-			.job = job->id,
-			.task = is_placed ? (uint32_t)cell_number(row, 2) : (uint32_t)strtoul(task, NULL, 10),
-			.label = slice_of(cell_text(context, row, 1)),
-			.owner = slice_of(cell_text(context, row, 0)),
-			.node = slice_of(is_placed ? cell_text(context, row, 3) : "%N")};
+		struct personal_task_names names = {.job = job->id,
+		                                    .task = is_placed ? (uint32_t)cell_number(row, 2)
+		                                                      : (uint32_t)strtoul(task, NULL, 10),
+		                                    .label = slice_of(cell_text(context, row, 1)),
+		                                    .owner = slice_of(cell_text(context, row, 0)),
+		                                    .node = slice_of(is_placed ? cell_text(context, row, 3) : "%N")};
+		names.task_id = find_task_id(context, row, &names);
 		if (!is_placed)
 			print_error("this job has not run the task, so the file may not exist; if the task had "
 			            "completed before a retry, give the id of that earlier job");

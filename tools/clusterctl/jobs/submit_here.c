@@ -118,7 +118,7 @@ static int check_pattern(const struct arguments *arguments, const char *option, 
 	if (pattern[0] == '\0')
 		return FAIL_WITH(EXIT_USAGE, "%s needs the name of a file; /dev/null discards the output", option);
 	for (uint32_t task = 0; task < 2 && code == 0; task++) {
-		const struct personal_task_names names = {1, task, SLICE("x"), SLICE("u"), SLICE("n")};
+		const struct personal_task_names names = {1, task, SLICE("x"), SLICE("u"), SLICE("n"), 0};
 		if (personal_output_name(slice_of(pattern), false, &names, &paths[task], &error) != 0)
 			code = FAIL_WITH(EXIT_USAGE, "%s: %s", option, error.text);
 	}

@@ -25,7 +25,7 @@ struct slurm_columns {
 	bool marks_cuts; /* A text that is too long ends with a plus sign. */
 };
 
-extern const struct slurm_field squeue_fields[], sacct_fields[], sinfo_fields[];
+extern const struct slurm_field squeue_fields[], sacct_fields[], sinfo_fields[], sstat_fields[];
 
 void columns_add(struct slurm_columns *columns, struct slurm_column column);
 /* Returns NULL if there is no such field. A name of one character is a letter. */
@@ -38,5 +38,11 @@ void columns_append(const struct slurm_columns *columns, size_t index, const cha
 void columns_print_header(const struct slurm_arguments *arguments, const struct slurm_columns *columns);
 /* Lists the fields for the reference. `fields` may be NULL. */
 void columns_print_fields(const struct slurm_field *fields);
+
+/* sacct.c has these for `sacct` and `sstat`, which spell their columns in another way. */
+int accounting_read_columns(const struct slurm_arguments *arguments, const struct slurm_field *fields,
+                            const char *otherwise, struct slurm_columns *ret_columns);
+void accounting_print_header(const struct slurm_arguments *arguments, const struct slurm_columns *columns);
+struct slurm_list accounting_names(const struct slurm_field *fields);
 
 #endif

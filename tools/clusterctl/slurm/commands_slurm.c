@@ -27,8 +27,11 @@ static int run_accounts(struct context *context, const struct slurm_arguments *a
 const struct slurm_command slurm_commands[] = {
 	{"sbatch", SBATCH, "[OPTION…] [SCRIPT [ARG…]]", run_sbatch},
 	{"srun", SRUN, "[OPTION…] PROGRAM [ARG…]", run_srun},
+	{"salloc", SALLOC, "[OPTION…] [PROGRAM [ARG…]]", run_salloc},
 	{"squeue", SQUEUE, "[OPTION…]", run_squeue},
 	{"sacct", SACCT, "[OPTION…]", run_sacct},
+	{"sstat", SSTAT, "[OPTION…] [ID]", run_sstat},
+	{"seff", SEFF, "ID", run_seff},
 	{"scancel", SCANCEL, "[OPTION…] [ID…]", run_scancel},
 	{"sinfo", SINFO, "[OPTION…]", run_sinfo},
 	{"scontrol", SCONTROL, "show job|node|partition|config|hostnames [NAME] | hold|release|requeue ID…",
@@ -38,22 +41,32 @@ const struct slurm_command slurm_commands[] = {
 	{0},
 };
 
+int slurm_connect(struct context *ret_context)
+{
+	*ret_context = (struct context){.timeout = TIMEOUT_MS};
+	log_set_level(LOG_WARNING);
+	return choose_node(ret_context, &(struct command_line){0}, NULL, NULL, NULL) != 0 ? EXIT_FAILED : 0;
+}
+
+void slurm_disconnect(struct context *context)
+{
+	reply_finish(&context->last_reply);
+	client_close(context->client);
+	arena_finish(&context->arena);
+}
+
 static int run_named(const struct slurm_command *command, int argc, char **argv)
 {
 	struct slurm_arguments arguments = {.command = command->id};
-	struct context context = {.timeout = TIMEOUT_MS};
+	struct context context = {0};
 	int code = slurm_options_read(&arguments, FROM_COMMAND_LINE, argc, argv);
 	if (code == 0 && slurm_option(&arguments, "help") != NULL)
 		slurm_options_print(command);
 	else if (code == 0 && slurm_option(&arguments, "version") != NULL)
 		puts("slurm " SLURM_RELEASE);
-	else if (code == 0 && choose_node(&context, &(struct command_line){0}, NULL, NULL, NULL) != 0)
-		code = EXIT_FAILED;
-	else if (code == 0)
+	else if (code == 0 && (code = slurm_connect(&context)) == 0)
 		code = command->run(&context, &arguments);
-	reply_finish(&context.last_reply);
-	client_close(context.client);
-	arena_finish(&context.arena);
+	slurm_disconnect(&context);
 	return code;
 }
 
@@ -67,7 +80,6 @@ bool slurm_main(int argc, char **argv, int *ret_code)
 			command++;
 		if (command->name == NULL)
 			return false;
-		log_set_level(LOG_WARNING);
 		slurm_name = command->name;
 		*ret_code = run_named(command, argc, argv);
 	}

@@ -22,10 +22,11 @@ static const char *reason_of(const struct slurm_row *row)
 	uint64_t most = job->settings->max_running;
 	switch (row->state) {
 	case STATE_PENDING:
-		return job->is_held                                 ? "JobHeldUser"
-		       : job->awaits_others || job->awaits_namesake ? "Dependency"
-		       : most != 0 && job->running >= most          ? "JobArrayTaskLimit"
-		                                                    : "Resources";
+		return job->is_held                                                                    ? "JobHeldUser"
+		       : job->awaits_others || job->awaits_namesake                                    ? "Dependency"
+		       : job->submitted + job->settings->delay > wall_ms() && job->settings->delay > 0 ? "BeginTime"
+		       : most != 0 && job->running >= most ? "JobArrayTaskLimit"
+		                                           : "Resources";
 	case STATE_CANCELLED:
 		return job->is_failed && job->next_task == 0 ? "DependencyNeverSatisfied" : "None";
 	case STATE_FAILED:
@@ -53,10 +54,25 @@ static void append_tasks(const struct slurm_row *row, struct buffer *out)
 		buffer_format(out, "%%%" PRIu64, (uint64_t)row->job->settings->max_running);
 }
 
+/* Returns 0 unless the row is one task with an id of its own. */
+static uint64_t task_id_of(const struct slurm_row *row)
+{
+	const struct job_settings *settings = row->job->settings;
+	return settings->task_ids && row->index_count == 1
+	               ? personal_task_id(row->job->id, job_task_at(&settings->indexes, row->indexes[0]))
+	               : 0;
+}
+
+static uint32_t nodes_of(const struct job_settings *settings)
+{
+	return settings->group ? settings->count : 1;
+}
+
 static void append_id(const struct slurm_row *row, bool is_raw, struct buffer *out)
 {
-	buffer_append_decimal(out, (int64_t)row->job->id);
-	if (row->job->is_array && !(is_raw && row->index_count > 1)) {
+	uint64_t own = is_raw ? task_id_of(row) : 0;
+	buffer_append_decimal(out, (int64_t)(own != 0 ? own : row->job->id));
+	if (row->job->is_array && own == 0 && !(is_raw && row->index_count > 1)) {
 		buffer_append_string(out, row->index_count > 1 ? "_[" : "_");
 		append_tasks(row, out);
 		buffer_append_string(out, row->index_count > 1 ? "]" : "");
@@ -81,9 +97,12 @@ static void append_size(uint64_t bytes, const char *unit, struct buffer *out)
 static void append_path(const Clusterd__Wire__PersonalInput *input, const struct slurm_row *row, bool is_errors,
                         struct buffer *out)
 {
-	const struct personal_task_names names = {row->job->id, row->indexes[0], slice_of(row->job->name),
+	const struct personal_task_names names = {row->job->id,
+	                                          row->indexes[0],
+	                                          slice_of(row->job->name),
 	                                          slice_of(row->job->user),
-	                                          slice_of(row->node != NULL ? row->node : "%N")};
+	                                          slice_of(row->node != NULL ? slurm_row_member(row, 0)->node : "%N"),
+	                                          task_id_of(row)};
 	if (input == NULL || row->job->settings->attached)
 		return;
 	struct slice pattern = to_slice(is_errors ? input->errors : input->output);
@@ -98,23 +117,28 @@ static void append_setting(const struct slurm_row *row, enum job_value value, st
 	const struct job_settings *settings = row->job->settings;
 	for (uint32_t i = 0; value == VALUE_ASKED_NODES && i < settings->node_count; i++)
 		buffer_format(out, "%s%.*s", i > 0 ? "," : "", SLICE_ARGS(settings->nodes[i]));
-	for (uint32_t i = 0; value == VALUE_FEATURES && i < settings->on_count; i++)
+	for (uint32_t i = 0;
+	     value == VALUE_FEATURES && i < settings->on_count &&
+	     !(settings->on[i].without && slice_equal(settings->on[i].text, job_tag_before(FEATURE_PERSONAL_GROUPS)));
+	     i++)
 		buffer_format(out, "%s%.*s", i > 0 ? "&" : "", SLICE_ARGS(settings->on[i].text));
 	for (uint32_t i = 0; value == VALUE_DEPENDENCY && row->job->awaits_others && i < settings->after_count; i++)
-		buffer_format(out, "%s%s:%" PRIu64 "(unfulfilled)", i > 0 ? "," : "",
-		              slurm_dependency_names[settings->after[i].outcome], settings->after[i].job);
+		buffer_format(out, "%s%s:%" PRIu64 "%s(unfulfilled)", i > 0 ? "," : "",
+		              slurm_dependency_names[settings->after[i].outcome], settings->after[i].job,
+		              settings->after[i].outcome == AFTER_EACH ? "_*" : "");
 	if (value == VALUE_DEPENDENCY && row->job->awaits_namesake)
 		buffer_format(out, "%ssingleton(unfulfilled)", row->job->awaits_others ? "," : "");
 	if (value == VALUE_TRES) {
-		buffer_format(out, "cpu=%" PRIu64 "%s", ((uint64_t)settings->cpu + 999) / 1000,
+		buffer_format(out, "cpu=%" PRIu64 "%s", ((uint64_t)settings->cpu + 999) / 1000 * nodes_of(settings),
 		              settings->memory != 0 ? ",mem=" : "");
 		if (settings->memory != 0)
-			append_size(settings->memory, NULL, out);
-		buffer_append_string(out, ",node=1");
+			append_size(settings->memory * nodes_of(settings), NULL, out);
+		buffer_format(out, ",node=%u", nodes_of(settings));
 	}
 	for (uint32_t i = 0; (value == VALUE_GRES || value == VALUE_TRES) && i < settings->resources.count; i++)
 		buffer_format(out, value == VALUE_GRES ? "%sgres:%.*s:%u" : "%sgres/%.*s=%u", out->size > 0 ? "," : "",
-		              SLICE_ARGS(settings->resources.items[i].name), settings->resources.items[i].count);
+		              SLICE_ARGS(settings->resources.items[i].name),
+		              settings->resources.items[i].count * (value == VALUE_TRES ? nodes_of(settings) : 1));
 }
 
 /* Returns the text or, if that is NULL, has appended it. */
@@ -147,6 +171,8 @@ static const char *find_text(struct context *context, const struct slurm_row *ro
 		return reason_of(row);
 	case VALUE_NODE:
 		return row->node;
+	case VALUE_FIRST_NODE:
+		return slurm_row_member(row, 0)->node;
 	case VALUE_NODE_OR_REASON:
 		buffer_format(out, "(%s)", reason_of(row));
 		return strcmp(reason_of(row), "None") != 0 ? NULL : row->node != NULL ? row->node : "";
@@ -177,7 +203,7 @@ static int64_t count_of_variable(struct context *context, struct slurm_job *job,
 int64_t job_value_number(struct context *context, const struct slurm_row *row, enum job_value value)
 {
 	const struct job_settings *settings = row->job->settings;
-	int64_t cpus = ((int64_t)settings->cpu + 999) / 1000,
+	int64_t cpus = ((int64_t)settings->cpu + 999) / 1000 * nodes_of(settings),
 		limit = settings->timeout > 0 ? (settings->timeout + 999) / 1000 : -1;
 	int64_t elapsed = row->started != 0 ? ((row->finished != 0 ? row->finished : wall_ms()) - row->started) / 1000
 	                                    : 0;
@@ -190,6 +216,8 @@ int64_t job_value_number(struct context *context, const struct slurm_row *row, e
 		return unix_user_find(row->job->user, &slurm_arena, &user) ? (int64_t)user.uid : -1;
 	case VALUE_ONE:
 		return 1;
+	case VALUE_NODES:
+		return nodes_of(settings);
 	case VALUE_CPUS:
 		return cpus;
 	case VALUE_TASKS:
@@ -206,6 +234,8 @@ int64_t job_value_number(struct context *context, const struct slurm_row *row, e
 		return (int64_t)settings->memory;
 	case VALUE_PEAK_MEMORY:
 		return row->step != NULL && row->peak_memory != 0 ? (int64_t)row->peak_memory : -1;
+	case VALUE_USED_MEMORY:
+		return (int64_t)row->memory;
 	case VALUE_ELAPSED:
 	case VALUE_ELAPSED_RAW:
 		return elapsed;
@@ -213,6 +243,7 @@ int64_t job_value_number(struct context *context, const struct slurm_row *row, e
 	case VALUE_CPU_TIME_RAW:
 		return elapsed * cpus;
 	case VALUE_USED_CPU:
+	case VALUE_MEASURED_CPU:
 		return (int64_t)row->cpu_ms / 1000;
 	case VALUE_LIMIT:
 		return limit;
@@ -223,7 +254,10 @@ int64_t job_value_number(struct context *context, const struct slurm_row *row, e
 	case VALUE_SUBMITTED:
 		return row->job->submitted / 1000;
 	case VALUE_STARTED:
-		return row->started != 0 ? row->started / 1000 : -1;
+		return row->started != 0 ? row->started / 1000
+		       : settings->delay > 0 && row->state == STATE_PENDING
+		               ? (row->job->submitted + settings->delay) / 1000
+		               : -1;
 	case VALUE_ENDED:
 		return row->finished != 0               ? row->finished / 1000
 		       : row->started != 0 && limit > 0 ? row->started / 1000 + limit
@@ -266,7 +300,9 @@ static const char *spell_number(const struct slurm_arguments *arguments, const s
                                 enum job_value value, int64_t number, struct buffer *out)
 {
 	bool is_squeue = arguments->command == SQUEUE, is_sacct = arguments->command == SACCT;
-	if (value >= VALUE_SUBMITTED && (number < 0 || (is_sacct && value == VALUE_ENDED && row->finished == 0)))
+	if (value >= VALUE_SUBMITTED && (number < 0 || (is_sacct && (value == VALUE_ENDED     ? row->finished
+	                                                             : value == VALUE_STARTED ? row->started
+	                                                                                      : 1) == 0)))
 		return is_squeue ? "N/A" : "Unknown";
 	if (number < 0)
 		return value == VALUE_LIMIT || value == VALUE_LIMIT_RAW || value == VALUE_LEFT ? "UNLIMITED"
@@ -304,7 +340,8 @@ const char *job_value_text(struct context *context, const struct slurm_arguments
 		return text != NULL ? text : buffer_string(&out);
 	if (arguments->command == SACCT)
 		return value == VALUE_NODE ? "None assigned" : "";
-	if (value == VALUE_NODE || (value == VALUE_ASKED_NODES && arguments->command == SQUEUE))
+	if (value == VALUE_NODE || value == VALUE_FIRST_NODE ||
+	    (value == VALUE_ASKED_NODES && arguments->command == SQUEUE))
 		return "";
 	return value == VALUE_GRES ? "N/A" : "(null)";
 }

@@ -40,6 +40,12 @@ static int by_job(const void *left, const void *right)
 	return (one->job > other->job) - (one->job < other->job);
 }
 
+void job_filter_sort(struct job_filter *filter)
+{
+	if (filter->id_count > 0)
+		qsort(filter->ids, filter->id_count, sizeof *filter->ids, by_job);
+}
+
 int job_filter_add_ids(struct job_filter *filter, const char *text)
 {
 	LIST_EACH (word, list_split(text, ", ")) {
@@ -47,8 +53,7 @@ int job_filter_add_ids(struct job_filter *filter, const char *text)
 		if (!read_id(word, &filter->ids[filter->id_count++]))
 			return slurm_error("Invalid job id: %s", word);
 	}
-	if (filter->id_count > 0)
-		qsort(filter->ids, filter->id_count, sizeof *filter->ids, by_job);
+	job_filter_sort(filter);
 	return 0;
 }
 
@@ -127,7 +132,10 @@ bool job_filter_has_row(const struct job_filter *filter, const struct slurm_row 
 	for (uint32_t i = 0; i < settings->on_count && !is_in_partition; i++)
 		is_in_partition = !settings->on[i].without &&
 		                  list_has(filter->partitions, arena_string(&slurm_arena, settings->on[i].text));
+	bool is_on_node = filter->nodes.count == 0;
+	for (size_t i = 0; i < row->node_count && !is_on_node; i++)
+		is_on_node = list_has(filter->nodes, slurm_row_member(row, i)->node);
 	return is_in_partition && (filter->states == 0 || (filter->states & 1U << row->state) != 0) &&
 	       (row->state <= STATE_COMPLETING || row->finished == 0 || row->finished >= filter->ended_since) &&
-	       (filter->nodes.count == 0 || (row->node != NULL && list_has(filter->nodes, row->node)));
+	       is_on_node;
 }

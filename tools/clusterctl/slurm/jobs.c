@@ -5,6 +5,7 @@
 #include "base/name_map.h"
 #include "os/clock.h"
 #include "queries/personal_listing.h"
+#include "records/personal_task.h"
 #include "records/version.h"
 #include "wire/personal_input.h"
 #include "workflow/jobs/personal_settings.h"
@@ -13,8 +14,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-const char *const slurm_dependency_names[] = {
-	[AFTER_SUCCESS] = "afterok", [AFTER_FAILURE] = "afternotok", [AFTER_END] = "afterany"};
+const char *const slurm_dependency_names[] = {[AFTER_SUCCESS] = "afterok",
+                                              [AFTER_FAILURE] = "afternotok",
+                                              [AFTER_END] = "afterany",
+                                              [AFTER_EACH] = "aftercorr"};
 
 enum task_mark { MARK_NONE, MARK_WAITING, MARK_STOPPED, MARK_LISTED };
 
@@ -43,7 +46,7 @@ static const struct job_settings *compile(struct context *context, struct slice 
 	return compiled->definition.job;
 }
 
-#define CELLS_MAX 13
+#define CELLS_MAX 14
 
 /* Reads a row in one pass, since a listing can have many. */
 static void split_row(struct slice row, struct slice ret_cells[CELLS_MAX])
@@ -65,23 +68,24 @@ static bool read_job(struct context *context, struct slice row, struct slurm_job
 	if (settings == NULL)
 		return false;
 	bool has_tag = settings->on_count > 0 && !settings->on[0].without;
-	*ret_job = (struct slurm_job){.id = (uint64_t)json_number(cells[0]),
-	                              .user = user,
-	                              .name = json_keep(&slurm_arena, cells[2]),
-	                              .partition = has_tag ? arena_string(&slurm_arena, settings->on[0].text)
-	                                                   : DEFAULT_PARTITION,
-	                              .settings = settings,
-	                              .is_array = settings->indexes.tasks != 0 || settings->count > 1,
-	                              .is_failed = json_is(cells[4], "failed"),
-	                              .is_ending = json_is(cells[4], "stopping") || json_number(cells[7]) != 0,
-	                              .priority = (uint32_t)json_number(cells[5]),
-	                              .submitted = json_number(cells[6]),
-	                              .finished = json_number(cells[7]),
-	                              .next_task = (uint32_t)json_number(cells[8]),
-	                              .running = (uint32_t)json_number(cells[9]),
-	                              .is_held = json_number(cells[10]) != 0,
-	                              .waiting = json_keep(&slurm_arena, cells[11]),
-	                              .stopped = json_keep(&slurm_arena, cells[12])};
+	*ret_job = (struct slurm_job){
+		.id = (uint64_t)json_number(cells[0]),
+		.user = user,
+		.name = json_keep(&slurm_arena, cells[2]),
+		.partition = has_tag ? arena_string(&slurm_arena, settings->on[0].text) : DEFAULT_PARTITION,
+		.settings = settings,
+		.is_array = settings->indexes.tasks != 0 || (settings->count > 1 && !settings->group),
+		.has_begun = json_is(cells[4], "running"),
+		.is_failed = json_is(cells[4], "failed"),
+		.is_ending = json_is(cells[4], "stopping") || json_number(cells[7]) != 0,
+		.priority = (uint32_t)json_number(cells[5]),
+		.submitted = json_number(cells[6]),
+		.finished = json_number(cells[7]),
+		.next_task = (uint32_t)json_number(cells[8]),
+		.running = (uint32_t)json_number(cells[9]),
+		.is_held = json_number(cells[10]) != 0,
+		.waiting = json_keep(&slurm_arena, cells[11]),
+		.stopped = json_keep(&slurm_arena, cells[12])};
 	return true;
 }
 
@@ -126,6 +130,41 @@ static int by_id(const void *id, const void *job)
 	return (one > other) - (one < other);
 }
 
+/* An id that no job has may be that of a task of the job before it. Returns an exit code. */
+static int find_task_ids(struct listing *listing, bool *ret_has_found)
+{
+	struct job_filter *filter = listing->filter, arrays_filter = {0};
+	struct listing arrays = {.context = listing->context, .filter = &arrays_filter};
+	struct slurm_list unknown = {0};
+	struct slice row;
+	for (const struct job_selector *id = filter->ids; id < filter->ids + filter->id_count; id++) {
+		if (id->tasks.tasks == 0 &&
+		    (listing->job_count == 0 ||
+		     bsearch(&id->job, listing->jobs, listing->job_count, sizeof *listing->jobs, by_id) == NULL))
+			list_add(&unknown, slurm_text("%" PRIu64, id->job));
+	}
+	if (unknown.count == 0)
+		return 0;
+	if (ask_row(listing->context, SQL(JOBS_BEFORE_IDS, slurm_text("[%s]", list_join(unknown, ","))), &row) != 0 ||
+	    job_filter_add_ids(&arrays_filter, cell_text(listing->context, row, 0)) != 0 ||
+	    (arrays_filter.id_count > 0 && load_jobs(&arrays) != 0))
+		return EXIT_FAILED;
+	for (struct job_selector *id = filter->ids; id < filter->ids + filter->id_count; id++) {
+		for (const struct slurm_job *job = arrays.jobs;
+		     id->tasks.tasks == 0 && job < arrays.jobs + arrays.job_count; job++) {
+			uint64_t position = id->job - personal_task_id(job->id, 0);
+			if (!job->settings->task_ids || position >= job->settings->count)
+				continue;
+			job_indexes_parse(slice_of(DECIMAL(job_index_of(&job->settings->indexes, (uint32_t)position))),
+			                  JOB_COUNT_MAX, &slurm_arena, &id->tasks, &listing->context->error);
+			id->job = job->id;
+			*ret_has_found = true;
+		}
+	}
+	job_filter_sort(filter);
+	return 0;
+}
+
 static struct slurm_row read_attempt(const struct listing *listing, struct slice row)
 {
 	static const char *const kinds[] = {"waiting", "running", "stopping", "completed",    "stopped",
@@ -148,6 +187,12 @@ static struct slurm_row read_attempt(const struct listing *listing, struct slice
 	}
 	if (attempt.state == STATE_RUNNING && attempt.job->is_ending)
 		attempt.state = STATE_COMPLETING;
+	/* The failure that such a cause leads to may reach the cluster first from another task, and so stop this one. */
+	if (attempt.job->settings->group && attempt.state == STATE_CANCELLED)
+		attempt.state = json_is(cells[13], "out_of_memory") ? STATE_OUT_OF_MEMORY
+		                : json_is(cells[13], "timeout")     ? STATE_TIMEOUT
+		                                                    : STATE_CANCELLED;
+	attempt.node_count = 1;
 	attempt.restarts--;
 	attempt.allocation = (uint64_t)json_number(cells[2]);
 	attempt.node_id = (uint64_t)json_number(cells[4]);
@@ -211,11 +256,11 @@ static int load_dependencies(struct listing *listing)
 	struct slurm_list ids = {0}, serial = {0};
 	struct name_map unfinished = {0}, behind = {0};
 	for (const struct slurm_job *job = listing->jobs; job < listing->jobs + listing->job_count; job++) {
-		if (job->next_task != 0 || job->is_ending)
-			continue;
-		for (uint32_t i = 0; i < job->settings->after_count; i++)
-			list_add(&ids, slurm_text("%" PRIu64, job->settings->after[i].job));
-		if (job->settings->serial)
+		for (uint32_t i = 0; i < job->settings->after_count && !job->is_ending; i++) {
+			if (job->next_task == 0 || job->settings->after[i].outcome == AFTER_EACH)
+				list_add(&ids, slurm_text("%" PRIu64, job->settings->after[i].job));
+		}
+		if (job->settings->serial && job->next_task == 0 && !job->is_ending)
 			list_add(&serial, slurm_text("%" PRIu64, job->id));
 	}
 	int code = select_jobs(listing, UNFINISHED_JOBS, ids, &unfinished);
@@ -275,7 +320,66 @@ static void add_unstarted(struct listing *listing, struct slurm_job *job, const 
 	}
 }
 
-/* Returns the first attempt of the next job. */
+/* Returns the task that explains the end of a group, or else its first task. A lost node explains any failure. */
+static const struct slurm_row *find_decisive(const struct slurm_row *members, size_t count)
+{
+	static const enum slurm_state causes[] = {STATE_NODE_FAIL, STATE_OUT_OF_MEMORY, STATE_TIMEOUT, STATE_FAILED};
+	for (size_t i = 0; i < sizeof causes / sizeof *causes && members->state != STATE_COMPLETED; i++) {
+		for (const struct slurm_row *member = members; member < members + count; member++) {
+			if (member->state == causes[i])
+				return member;
+		}
+	}
+	return members;
+}
+
+/* Only the job's own row says that a group has ended, because its tasks are read later. */
+static struct slurm_row merge_group(struct slurm_job *job, const struct slurm_row *members, size_t count)
+{
+	static const uint32_t first_index;
+	struct slurm_row row = {.job = job, .indexes = &first_index, .index_count = 1};
+	struct slurm_list nodes = {0};
+	size_t running = 0;
+	while (nodes.count < count && members[nodes.count].node != NULL)
+		list_add(&nodes, members[nodes.count].node);
+	if (count == 0 || nodes.count < count || job->next_task < job->settings->count) {
+		row.state = job->finished != 0 ? STATE_CANCELLED : job->is_ending ? STATE_COMPLETING : STATE_PENDING;
+		return row;
+	}
+	row = *find_decisive(members, count);
+	row.has_outcome = row.state > STATE_COMPLETING && row.state != STATE_CANCELLED;
+	row.cpu_ms = 0;
+	for (const struct slurm_row *member = members; member < members + count; member++) {
+		running += member->state == STATE_RUNNING;
+		row.cpu_ms += member->cpu_ms;
+		row.peak_memory = member->peak_memory > row.peak_memory ? member->peak_memory : row.peak_memory;
+	}
+	if (job->finished == 0)
+		row.state = running == job->settings->count ? STATE_RUNNING : STATE_COMPLETING;
+	else if (!job->is_failed && row.state != STATE_COMPLETED)
+		row.state = STATE_CANCELLED;
+	row.indexes = &first_index;
+	row.node = list_join(nodes, ",");
+	row.allocation = members->allocation;
+	row.node_id = members->node_id;
+	row.started = members->started;
+	row.finished = job->finished;
+	row.members = members;
+	row.node_count = count;
+	return row;
+}
+
+/* This and the next function return the first attempt of the next job. */
+static size_t add_group(struct listing *listing, struct slurm_job *job, size_t next)
+{
+	size_t first = next;
+	while (next < listing->attempts.count && listing->attempts.all[next].job == job)
+		next++;
+	job->active_tasks = job->finished == 0;
+	add_row(listing, merge_group(job, next > first ? &listing->attempts.all[first] : NULL, next - first));
+	return next;
+}
+
 static size_t add_job(struct listing *listing, struct slurm_job *job, size_t next)
 {
 	uint32_t count = job->settings->count, reached = job->next_task < count ? job->next_task : count;
@@ -299,9 +403,6 @@ static size_t add_job(struct listing *listing, struct slurm_job *job, size_t nex
 	add_unstarted(listing, job, marks, MARK_STOPPED);
 	add_unstarted(listing, job, marks, MARK_WAITING);
 	mem_free(marks);
-	for (struct job_selector *id = job_filter_find(listing->filter, job->id); id != NULL && id->job == job->id;
-	     id++)
-		id->is_found = true;
 	return next;
 }
 
@@ -309,10 +410,23 @@ int slurm_rows_load(struct context *context, struct job_filter *filter, struct s
 {
 	struct listing listing = {.context = context, .filter = filter, .rows = ret_rows};
 	*ret_rows = (struct slurm_rows){0};
-	if (load_jobs(&listing) != 0 || load_attempts(&listing) != 0 || load_dependencies(&listing) != 0)
+	bool has_task_ids = false;
+	if (load_jobs(&listing) != 0 || find_task_ids(&listing, &has_task_ids) != 0)
 		return EXIT_FAILED;
-	for (size_t i = 0, next = 0; i < listing.job_count; i++)
-		next = add_job(&listing, &listing.jobs[i], next);
+	if (has_task_ids)
+		listing = (struct listing){.context = context, .filter = filter, .rows = ret_rows};
+	if ((has_task_ids && load_jobs(&listing) != 0) || load_attempts(&listing) != 0 ||
+	    load_dependencies(&listing) != 0)
+		return EXIT_FAILED;
+	for (size_t i = 0, next = 0; i < listing.job_count; i++) {
+		struct slurm_job *job = &listing.jobs[i];
+		next = job->settings->group ? add_group(&listing, job, next) : add_job(&listing, job, next);
+		for (struct job_selector *id = job_filter_find(filter, job->id); id != NULL && id->job == job->id;
+		     id++) {
+			id->is_found = true;
+			id->finished = job->finished;
+		}
+	}
 	return 0;
 }
 

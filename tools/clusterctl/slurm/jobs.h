@@ -1,4 +1,5 @@
 /* Lists personal jobs as Slurm does. A row is a job, one task of an array, or all tasks of an array that have no attempt.
+ * The tasks of a group make one row, because they are one job on several nodes.
  *
  * Only an attempt in the catalog makes a task count as ended or running, and a failed query gives no rows at all. So a
  * change of the leader, or a change between two queries, cannot make a running job look finished. */
@@ -33,6 +34,7 @@ struct slurm_job {
 	const struct job_settings *settings;
 	bool is_array, is_held, is_failed;
 	bool is_ending; /* It is stopping, or has ended. */
+	bool has_begun; /* Its state is `running`, so all tasks of a group have started. */
 	bool awaits_others, awaits_namesake;
 	uint32_t priority, next_task, running;
 	msec submitted, finished;
@@ -52,7 +54,16 @@ struct slurm_row {
 	msec started, finished;
 	int exit_code, exit_signal, restarts;
 	const char *step; /* `sacct` sets this for the line of the job's script. */
+	uint64_t memory;  /* `sstat` sets this to what the task uses now. */
+	size_t node_count;
+	const struct slurm_row *members; /* A group has a row here for each of its nodes. */
+	bool has_outcome;                /* A task of the group has ended by itself, so nobody has cancelled the job. */
 };
+
+static inline const struct slurm_row *slurm_row_member(const struct slurm_row *row, size_t position)
+{
+	return row->members != NULL ? &row->members[position] : row;
+}
 
 struct slurm_rows {
 	struct slurm_row *all;
@@ -64,7 +75,8 @@ struct job_selector {
 	uint64_t job;
 	struct job_indexes tasks; /* Without any, it selects the whole job. */
 	const char *step;
-	bool is_found; /* slurm_rows_load sets this if the job exists. */
+	bool is_found; /* slurm_rows_load sets this if the job exists, and then also the time of its end. */
+	msec finished;
 };
 
 /* A member that is empty selects everything. */
@@ -82,12 +94,13 @@ int job_filter_add_ids(struct job_filter *filter, const char *text);
 int job_filter_add_caller(struct context *context, struct job_filter *filter);
 /* Reads the options that `squeue`, `sacct` and `scancel` share. */
 int job_filter_read(struct context *context, const struct slurm_arguments *arguments, struct job_filter *filter);
-/* The rows are in the order of their jobs' ids. */
+/* The rows are in the order of their jobs' ids. The id of an array's task becomes a selector of that task. */
 int slurm_rows_load(struct context *context, struct job_filter *filter, struct slurm_rows *ret_rows);
 int slurm_rows_of_job(struct context *context, uint64_t id, struct slurm_rows *ret_rows);
 
 /* Returns the first selector of the job, or NULL. The others follow it, and a zeroed one ends the array. */
 struct job_selector *job_filter_find(const struct job_filter *filter, uint64_t job);
+void job_filter_sort(struct job_filter *filter); /* Call this after changing the selectors. */
 bool job_filter_has_task(const struct job_filter *filter, uint64_t job, uint32_t index);
 bool job_filter_has_row(const struct job_filter *filter, const struct slurm_row *row);
 /* Returns the job's private input, or NULL if the caller may not read it. */

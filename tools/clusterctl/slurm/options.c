@@ -74,7 +74,7 @@ static int count_colons(const char *argument)
 
 int slurm_options_read(struct slurm_arguments *arguments, enum option_source source, int argc, char **argv)
 {
-	bool starts_program = (arguments->command & (SBATCH | SRUN)) != 0;
+	bool starts_program = (arguments->command & (SBATCH | SRUN | SALLOC)) != 0;
 	struct option words[OPTIONS_MAX] = {0}, *word = words;
 	const struct slurm_option *by_letter[FIRST_LONG] = {0};
 	char letters[3 * OPTIONS_MAX] = "+", *letter = letters + (starts_program ? 1 : 0);
@@ -225,6 +225,7 @@ static void print_options(const struct slurm_command *command)
 	printf("\nThese have no effect, and cause a warning: `--%s`.\n", list_join(ignored, "`, `--"));
 	columns_print_fields(command->id == SQUEUE  ? squeue_fields
 	                     : command->id == SACCT ? sacct_fields
+	                     : command->id == SSTAT ? sstat_fields
 	                     : command->id == SINFO ? sinfo_fields
 	                                            : NULL);
 }

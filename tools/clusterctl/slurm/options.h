@@ -16,6 +16,9 @@ enum slurm_command_id {
 	SCONTROL = 64,
 	SACCTMGR = 128,
 	SSHARE = 256,
+	SALLOC = 512,
+	SSTAT = 1024,
+	SEFF = 2048,
 };
 
 /* An option from a later source replaces one from an earlier source. */
@@ -78,6 +81,9 @@ void slurm_options_print_reference(void);
 
 int run_sbatch(struct context *context, const struct slurm_arguments *arguments);
 int run_srun(struct context *context, const struct slurm_arguments *arguments);
+int run_salloc(struct context *context, const struct slurm_arguments *arguments);
+int run_sstat(struct context *context, const struct slurm_arguments *arguments);
+int run_seff(struct context *context, const struct slurm_arguments *arguments);
 int run_squeue(struct context *context, const struct slurm_arguments *arguments);
 int run_sacct(struct context *context, const struct slurm_arguments *arguments);
 int run_scancel(struct context *context, const struct slurm_arguments *arguments);

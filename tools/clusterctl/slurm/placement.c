@@ -11,6 +11,7 @@ struct wishes {
 	const struct slurm_node *nodes;
 	const struct slurm_resources *resources;
 	struct slurm_list all_tags, any_tags, named, excluded;
+	bool is_exclusive;
 };
 
 static bool fits(const struct wishes *wishes, const char *partition, const struct slurm_node *node)
@@ -65,26 +66,61 @@ static int read_wishes(const struct slurm_arguments *arguments, struct wishes *w
 	    find_unknown(wishes->nodes, wishes->named, false) != NULL ||
 	    find_unknown(wishes->nodes, wishes->excluded, false) != NULL)
 		return slurm_error(SUBMISSION_FAILED "Invalid node name specified");
-	if (wishes->named.count > 1 && slurm_option(arguments, "nodes") == NULL)
-		return slurm_error("--nodelist asks for several nodes, but a job runs on one node; add --nodes=1 to "
-		                   "use any of them");
+	if (wishes->named.count > 0 && wishes->named.count < wishes->resources->nodes)
+		return slurm_error("--nodelist must name all nodes of the job, or more; use --exclude or --constraint "
+		                   "to leave a choice");
 	return 0;
 }
 
-/* Returns the fitting node with the fewest CPUs, and of those the one with the least memory, or NULL. */
+static bool is_equal(const struct slurm_node *one, const struct slurm_node *other)
+{
+	return one->cpus == other->cpus && slurm_node_count(one, "gpu") == slurm_node_count(other, "gpu");
+}
+
+/* An exclusive job reserves the same on all its nodes, so they must be equal. */
+static bool has_enough(const struct wishes *wishes, const char *partition, const struct slurm_node *example)
+{
+	uint64_t count = 0;
+	for (const struct slurm_node *node = wishes->nodes; node->name != NULL && count < wishes->resources->nodes;
+	     node++)
+		count += fits(wishes, partition, node) && (!wishes->is_exclusive || is_equal(node, example));
+	return count == wishes->resources->nodes;
+}
+
+/* Returns the fitting node with the fewest CPUs, and of those the one with the least memory. Returns NULL if too few fit. */
 static const struct slurm_node *find_smallest(const struct wishes *wishes, const char *partition)
 {
 	const struct slurm_node *smallest = NULL;
 	for (const struct slurm_node *node = wishes->nodes; node->name != NULL; node++) {
 		if (fits(wishes, partition, node) &&
 		    (smallest == NULL || node->cpus < smallest->cpus ||
-		     (node->cpus == smallest->cpus && node->megabytes < smallest->megabytes)))
+		     (node->cpus == smallest->cpus && node->megabytes < smallest->megabytes)) &&
+		    has_enough(wishes, partition, node))
 			smallest = node;
 	}
 	return smallest;
 }
 
-static void write_settings(struct slurm_request *request, const struct wishes *wishes, bool is_exclusive)
+/* Gives the job more nodes, as far as its options allow, until its share of each one fits. */
+static const struct slurm_node *spread(struct slurm_request *request, const struct wishes *wishes)
+{
+	struct slurm_resources *resources = &request->resources;
+	const struct slurm_node *smallest = NULL;
+	uint64_t count = 0;
+	while (wishes->nodes[count].name != NULL)
+		count++;
+	count = slurm_option(request->arguments, "array") != NULL ? 1 : count;
+	for (uint64_t nodes = 1; smallest == NULL && nodes <= count && nodes <= resources->most_nodes;
+	     nodes = resources->nodes + 1) {
+		if (slurm_resources_read(request->arguments, 0, nodes, resources) != 0)
+			return NULL;
+		smallest = find_smallest(wishes, request->partition);
+	}
+	return smallest;
+}
+
+static void write_settings(struct slurm_request *request, const struct wishes *wishes,
+                           const struct slurm_node *smallest)
 {
 	struct slurm_list tags = {0}, names = {0};
 	if (strcmp(request->partition, DEFAULT_PARTITION) != 0)
@@ -95,10 +131,10 @@ static void write_settings(struct slurm_request *request, const struct wishes *w
 	}
 	if (tags.count > 0)
 		job_text_set_list(request->settings, "on", tags.all, tags.count);
-	if (!is_exclusive && wishes->any_tags.count + wishes->named.count + wishes->excluded.count == 0)
+	if (!wishes->is_exclusive && wishes->any_tags.count + wishes->named.count + wishes->excluded.count == 0)
 		return;
 	for (const struct slurm_node *node = wishes->nodes; node->name != NULL; node++) {
-		if (fits(wishes, request->partition, node) && (!is_exclusive || node->cpus == request->resources.cpus))
+		if (fits(wishes, request->partition, node) && (!wishes->is_exclusive || is_equal(node, smallest)))
 			list_add(&names, node->name);
 	}
 	job_text_set_list(request->settings, "nodes", names.all, names.count);
@@ -111,7 +147,7 @@ int slurm_request_place(struct context *context, struct slurm_request *request)
 	struct slurm_list partitions = list_split(slurm_option(request->arguments, "partition"), ",");
 	struct wishes wishes = {.nodes = slurm_nodes_load(context), .resources = resources};
 	const struct slurm_node *smallest = NULL;
-	bool is_exclusive = slurm_option(request->arguments, "exclusive") != NULL;
+	bool is_exclusive = wishes.is_exclusive = slurm_option(request->arguments, "exclusive") != NULL;
 	if (wishes.nodes == NULL || read_wishes(request->arguments, &wishes) != 0)
 		return EXIT_FAILED;
 	const char *unknown = find_unknown(wishes.nodes, partitions, true);
@@ -121,18 +157,23 @@ int slurm_request_place(struct context *context, struct slurm_request *request)
 	}
 	if (partitions.count == 0)
 		list_add(&partitions, DEFAULT_PARTITION);
-	for (size_t i = 0; i < partitions.count && smallest == NULL; i++)
-		smallest = find_smallest(&wishes, request->partition = partitions.all[i]);
+	for (size_t i = 0; i < partitions.count && smallest == NULL; i++) {
+		request->partition = partitions.all[i];
+		smallest = spread(request, &wishes);
+	}
 	if (smallest == NULL) {
-		slurm_error("no suitable node has that many CPUs, GPUs or so much memory; see sinfo -N -o \"%%N %%P "
-		            "%%c %%m %%G\"");
+		slurm_error(
+			"too few suitable nodes have that many CPUs, GPUs or so much memory; see sinfo -N -o \"%%N %%P "
+			"%%c %%m %%G\"");
 		return slurm_error(SUBMISSION_FAILED "Requested node configuration is not available");
 	}
 	resources->cpus = is_exclusive ? smallest->cpus : resources->cpus;
-	if (is_exclusive && resources->megabytes_per_cpu != 0)
-		resources->megabytes = resources->megabytes_per_cpu * resources->cpus;
+	resources->gpus = is_exclusive ? slurm_node_count(smallest, "gpu") : resources->gpus;
+	if (is_exclusive && resources->megabytes_per_cpu + resources->megabytes_per_gpu != 0)
+		resources->megabytes = resources->megabytes_per_cpu * resources->cpus +
+		                       resources->megabytes_per_gpu * resources->gpus;
 	if (resources->wants_all_memory || resources->megabytes > smallest->megabytes)
 		resources->megabytes = smallest->megabytes;
-	write_settings(request, &wishes, is_exclusive);
+	write_settings(request, &wishes, smallest);
 	return 0;
 }

@@ -5,8 +5,10 @@
 #include "jobs/submit_here.h"
 #include "jobs.h"
 #include "runner.h"
+#include "workflows/registration.h"
 
 #include "apps/job_text.h"
+#include "os/clock.h"
 #include "records/bytes.h"
 #include "workflow/jobs/job_outcomes.h"
 
@@ -51,9 +53,13 @@ static int write_array(struct slurm_request *request, const char *array)
 		slurm_error("--array: %s", error.text);
 		return slurm_error(SUBMISSION_FAILED "Invalid job array specification");
 	}
+	request->indexes = indexes;
 	job_text_set(request->settings, "indexes", "%s", job_text_quote(request->settings, list));
 	job_text_set(request->settings, "max_failures", "%u",
 	             indexes.tasks < JOB_FAILURES_MAX ? indexes.tasks : JOB_FAILURES_MAX);
+	if (request->resources.nodes > 1)
+		return slurm_error(
+			"each task of an array runs on one node; submit a job for each task that needs several");
 	if (running != 0)
 		job_text_set(request->settings, "max_running", "%" PRIu64, running);
 	describe_count(request, "SLURM_ARRAY_TASK_COUNT", indexes.tasks);
@@ -81,13 +87,36 @@ static int read_condition(const char *condition, struct slurm_list ids[OUTCOME_C
 		list_add(&ids[outcome], slurm_text("%" PRIu64, id));
 	}
 	return is_valid ? 0
-	                : slurm_error("--dependency=%s is not supported: use afterok, afternotok or afterany with the "
-	                              "ids of "
-	                              "whole jobs, or singleton, and join them with commas",
+	                : slurm_error("--dependency=%s is not supported: use afterok, afternotok, afterany or "
+	                              "aftercorr with the ids of whole jobs, or singleton, and join them with commas",
 	                              condition);
 }
 
-static int write_dependencies(struct slurm_request *request, const char *text)
+/* As in Slurm, aftercorr means afterok unless both jobs are arrays. */
+static int check_counterparts(struct context *context, const struct slurm_request *request,
+                              struct slurm_list ids[OUTCOME_COUNT])
+{
+	struct slurm_list arrays = {0};
+	LIST_EACH (id, ids[AFTER_EACH]) {
+		struct slurm_rows rows;
+		if (slurm_rows_of_job(context, strtoull(id, NULL, 10), &rows) != 0)
+			return EXIT_FAILED;
+		bool are_arrays = request->indexes.tasks != 0 && rows.count > 0 && rows.all->job->is_array;
+		for (uint32_t i = 0; are_arrays && i < request->indexes.tasks; i++) {
+			const struct job_settings *other = rows.all->job->settings;
+			uint32_t index = job_index_of(&request->indexes, i);
+			if (job_task_at(&other->indexes, index) >= other->count)
+				return slurm_error("--dependency=aftercorr: job %s has no task %u; use afterok to wait "
+				                   "for the whole array",
+				                   id, index);
+		}
+		list_add(are_arrays ? &arrays : &ids[AFTER_SUCCESS], id);
+	}
+	ids[AFTER_EACH] = arrays;
+	return 0;
+}
+
+static int write_dependencies(struct context *context, struct slurm_request *request, const char *text)
 {
 	struct slurm_list ids[OUTCOME_COUNT] = {0}, members = {0};
 	const char *type = NULL;
@@ -100,6 +129,8 @@ static int write_dependencies(struct slurm_request *request, const char *text)
 		if (strcmp(condition, "singleton") != 0 && read_condition(condition, ids) != 0)
 			return slurm_error(SUBMISSION_FAILED "Job dependency problem");
 	}
+	if (check_counterparts(context, request, ids) != 0)
+		return slurm_error(SUBMISSION_FAILED "Job dependency problem");
 	if (list_has(list_split(text, ","), "singleton"))
 		job_text_set(request->settings, "serial", "true");
 	for (size_t i = 0; i < OUTCOME_COUNT; i++) {
@@ -128,6 +159,40 @@ static void write_resources(struct slurm_request *request)
 	if (members.count > 0)
 		job_text_set(request->settings, "resources", "{%s}", list_join(members, ", "));
 	job_text_set(request->settings, "stop_grace", "%ds", KILL_WAIT_SECONDS);
+	if (resources->nodes <= 1)
+		return;
+	job_text_set(request->settings, "count", "%" PRIu64, resources->nodes);
+	job_text_set(request->settings, "max_per_node", "1");
+	job_text_set(request->settings, "group", "stop");
+}
+
+static int write_begin(struct slurm_request *request, const char *text)
+{
+	msec time, now;
+	if (!slurm_read_begin(text, &time)) {
+		slurm_error("Invalid --begin specification");
+		return EXIT_BAD_VALUE;
+	}
+	if (time > (now = wall_ms()))
+		job_text_set(request->settings, "delay", "%" PRId64 "s", (time - now + 999) / 1000);
+	return 0;
+}
+
+/* An ordinary job must still be accepted during an upgrade, before the cluster knows these settings. */
+static int write_newer_settings(struct context *context, struct slurm_request *request)
+{
+	int is_new = cluster_has_feature(context, FEATURE_PERSONAL_GROUPS);
+	if (is_new < 0)
+		return slurm_report(context);
+	request->has_task_ids = is_new && request->indexes.tasks != 0;
+	if (request->has_task_ids)
+		job_text_set(request->settings, "task_ids", "true");
+	if (is_new)
+		job_text_set(request->settings, "stop_children", "false");
+	if (!is_new && (request->resources.nodes > 1 || request->arguments->command == SALLOC))
+		return slurm_error("salloc and jobs on several nodes need the upgrade of all servers to "
+		                   "release " CLUSTERD_VERSION);
+	return 0;
 }
 
 /* The two options replace each other, and --no-requeue wins if they come from the same source. */
@@ -198,10 +263,12 @@ static void describe_job(struct slurm_request *request, const char *directory)
 	describe(request, "SLURM_JOB_PARTITION", request->partition);
 	describe_count(request, "SLURM_NTASKS", resources->has_tasks ? resources->tasks : 0);
 	describe_count(request, "SLURM_NPROCS", resources->has_tasks ? resources->tasks : 0);
-	describe_count(request, "SLURM_TASKS_PER_NODE",
-	               resources->has_tasks
-	                       ? resources->tasks
-	                       : resources->cpus / (resources->cpus_per_task != 0 ? resources->cpus_per_task : 1));
+	uint64_t room = resources->cpus / (resources->cpus_per_task != 0 ? resources->cpus_per_task : 1) *
+	                resources->nodes;
+	describe(request, "SLURM_TASKS_PER_NODE",
+	         slurm_shares_text(resources->has_tasks ? resources->tasks : room, resources->nodes));
+	describe(request, "SLURM_PRIO_PROCESS", slurm_text("%d", getpriority(PRIO_PROCESS, 0)));
+	describe_count(request, "SLURM_MEM_PER_GPU", resources->megabytes_per_gpu);
 	describe_count(request, "SLURM_CPUS_PER_TASK", resources->cpus_per_task);
 	describe_count(request, "SLURM_MEM_PER_CPU", resources->megabytes_per_cpu);
 	static const char *const copied[][2] = {
@@ -216,12 +283,15 @@ static void describe_job(struct slurm_request *request, const char *directory)
 		{"SLURM_OPEN_MODE", "open-mode"},
 		{"SLURM_JOB_ACCOUNT", "account"},
 		{"SLURM_JOB_QOS", "qos"},
+		{"SLURM_EXPORT_ENV", "export"},
 	};
 	for (size_t i = 0; i < sizeof copied / sizeof *copied; i++)
 		describe(request, copied[i][0], slurm_option(request->arguments, copied[i][1]));
 	describe(request, VARIABLE_INPUT, request->script.size != 0 ? slurm_option(request->arguments, "input") : NULL);
 	describe(request, VARIABLE_COMMAND, request->command);
 	describe(request, VARIABLE_CPUS, DECIMAL(resources->cpus));
+	if (resources->nodes > 1 || request->arguments->command == SALLOC)
+		describe(request, VARIABLE_KEY, slurm_text("%" PRIx64 "%" PRIx64, random_id(), random_id()));
 	describe_limits(request);
 }
 
@@ -242,13 +312,15 @@ static void filter_variables(bool (*is_kept)(const char *name, struct slurm_list
 static bool is_exported(const char *name, struct slurm_list names)
 {
 	return list_has(names, name) || has_prefix(name, "SLURM") || has_prefix(name, "CLUSTERD_") ||
-	       is_among(name, "HOME,USER,LOGNAME,SHELL,XDG_CONFIG_HOME,CUDA_VISIBLE_DEVICES");
+	       is_among(name,
+	                "HOME,USER,LOGNAME,SHELL,XDG_CONFIG_HOME,OMPI_MCA_hwloc_base_binding_policy," GPU_VARIABLES);
 }
 
 static bool is_not_of_a_job(const char *name, struct slurm_list unused)
 {
 	(void)unused;
-	return !has_prefix(name, "CLUSTERD_SLURM_") && (!has_prefix(name, "SLURM_") || getenv(VARIABLE_STEPS) == NULL);
+	return !has_prefix(name, "CLUSTERD_SLURM_") && !is_among(name, GPU_VARIABLES) &&
+	       (!has_prefix(name, "SLURM_") || getenv(VARIABLE_CPUS) == NULL);
 }
 
 /* Returns the directory in which the caller has found this command. */
@@ -281,11 +353,27 @@ static struct slurm_list split_exports(const char *text)
 	return entries;
 }
 
+/* Returns whether only the named variables are exported. */
+static bool is_selection(struct slurm_list names)
+{
+	return names.count > 0 && !list_has(names, "ALL") && !list_has(names, "all");
+}
+
+static void describe_login(struct slurm_request *request)
+{
+	struct slurm_list names = split_exports(slurm_option(request->arguments, "export"));
+	bool has_path = !is_selection(names);
+	LIST_EACH (name, names)
+		has_path |= strcmp(name, "PATH") == 0 || has_prefix(name, "PATH=");
+	if (slurm_option(request->arguments, "get-user-env") != NULL)
+		describe(request, VARIABLE_LOGIN, has_path ? "" : "PATH");
+}
+
 void slurm_export(const struct slurm_arguments *arguments)
 {
 	struct slurm_list names = split_exports(slurm_option(arguments, "export"));
 	const char *path = getenv("PATH") != NULL ? slurm_text("%s", getenv("PATH")) : NULL;
-	if (names.count > 0 && !list_has(names, "ALL") && !list_has(names, "all")) {
+	if (is_selection(names)) {
 		path = list_has(names, "PATH") ? path
 		                               : slurm_text("%s" DEFAULT_PATH, find_commands(arguments->argv[0]));
 		filter_variables(is_exported, names);
@@ -305,18 +393,21 @@ static int name_files(const struct slurm_request *request, Clusterd__Wire__Perso
 	const char *output = slurm_option(arguments, "output"), *errors = slurm_option(arguments, "error");
 	const char *mode = slurm_option(arguments, "open-mode");
 	bool is_array = slurm_option(arguments, "array") != NULL;
-	const struct file_fields fields = {.job = is_array ? "%j_%t" : "%j",
+	const struct file_fields fields = {.job = request->has_task_ids ? "%J"
+	                                          : is_array            ? "%j_%t"
+	                                                                : "%j",
 	                                   .array_job = "%j",
 	                                   .array_task = is_array ? "%t" : NO_ARRAY_TASK,
 	                                   .step = "batch",
 	                                   .rank = "0",
+	                                   .position = "0",
 	                                   .node = "%N",
 	                                   .user = "%u",
 	                                   .name = "%x",
 	                                   .for_node = true};
 	if (mode != NULL && (mode[0] == '\0' || strchr("aAtT", mode[0]) == NULL))
 		return slurm_error("Invalid --open-mode specification");
-	output = output == NULL || output[0] == '\0' ? "slurm-%j.out" : output;
+	output = output == NULL || output[0] == '\0' ? (is_array ? "slurm-%A_%a.out" : "slurm-%j.out") : output;
 	errors = errors == NULL || errors[0] == '\0' ? output : errors;
 	input->output = to_bytes(
 		slice_of(strcmp(output, "none") == 0 ? "/dev/null" : slurm_file_name(output, &fields)));
@@ -326,16 +417,6 @@ static int name_files(const struct slurm_request *request, Clusterd__Wire__Perso
 	return 0;
 }
 
-static struct slice pack_list(char *const *entries)
-{
-	struct buffer list = BUFFER_EMPTY;
-	for (; *entries != NULL; entries++)
-		buffer_append(&list, *entries, strlen(*entries) + 1);
-	struct slice packed = {arena_string(&slurm_arena, (struct slice){buffer_string(&list), list.size}), list.size};
-	buffer_finish(&list);
-	return packed;
-}
-
 /* The node starts the runner through a #! line before the user's script. The runner removes that line again. */
 static void describe_command(const struct slurm_request *request, Clusterd__Wire__PersonalInput *input)
 {
@@ -343,10 +424,10 @@ static void describe_command(const struct slurm_request *request, Clusterd__Wire
 	if (request->script.size != 0) {
 		input->script = to_bytes(
 			slice_of(slurm_text("#!%s " RUNNER_ARGUMENT "\n%s", slurm_program(), request->script.data)));
-		input->words = to_bytes(pack_list(arguments->words + (arguments->word_count > 0 ? 1 : 0)));
+		input->words = to_bytes(slurm_pack_list(arguments->words + (arguments->word_count > 0 ? 1 : 0)));
 		return;
 	}
-	input->words = to_bytes(pack_list(unconst(runner_step_command(arguments).all)));
+	input->words = to_bytes(slurm_pack_list(unconst(runner_step_command(arguments).all)));
 }
 
 static int send_request(struct context *context, struct slurm_request *request, const char *settings, uint64_t *ret_job)
@@ -366,16 +447,17 @@ static int send_request(struct context *context, struct slurm_request *request, 
 	                                    : directory[0] == '/' ? directory
 	                                                          : slurm_text("%s/%s", here, directory)));
 	describe_job(request, here);
+	describe_login(request);
 	describe_command(request, &input);
 	filter_variables(is_not_of_a_job, (struct slurm_list){0});
 	slurm_export(request->arguments);
 	LIST_EACH (entry, request->variables)
 		putenv(unconst(entry));
-	input.variables = to_bytes(pack_list(environ));
+	input.variables = to_bytes(slurm_pack_list(environ));
 	*ret_job = 0;
 	if (slurm_option(request->arguments, "test-only") != NULL)
 		fprintf(stderr, "%s: the job would use %" PRIu64 " processors in partition %s\n", slurm_name,
-		        request->resources.cpus, request->partition);
+		        request->resources.cpus * request->resources.nodes, request->partition);
 	else if (submit_personal(context, request->name, settings, &input, ret_job) != 0)
 		return slurm_error(SUBMISSION_FAILED "%s%s",
 		                   context->error.code == ERR_NOT_FOUND ? "Job dependency problem: " : "",
@@ -387,16 +469,22 @@ int slurm_request_submit(struct context *context, struct slurm_request *request,
 {
 	const struct slurm_arguments *arguments = request->arguments;
 	const char *array = slurm_option(arguments, "array"), *warning = slurm_option(arguments, "signal");
-	const char *name = slurm_option(arguments, "job-name");
+	const char *name = slurm_option(arguments, "job-name"), *begin = slurm_option(arguments, "begin");
 	struct buffer settings = BUFFER_EMPTY;
 	request->name = name != NULL && name[0] != '\0' ? name : request->name;
 	request->settings = job_text_begin("personal");
 	int code = slurm_options_check(arguments);
-	code = code != 0 ? code : slurm_resources_read(arguments, 1, &request->resources);
+	code = code != 0 ? code : slurm_resources_read(arguments, 0, 1, &request->resources);
 	code = code != 0 || array == NULL ? code : write_array(request, array);
 	code = code != 0 || warning == NULL ? code : describe_warning(request, warning);
+	code = code != 0 || begin == NULL ? code : write_begin(request, begin);
 	code = code != 0 ? code : slurm_request_place(context, request);
-	code = code != 0 ? code : write_dependencies(request, slurm_option(arguments, "dependency"));
+	code = code != 0 ? code : write_newer_settings(context, request);
+	code = code != 0 ? code : write_dependencies(context, request, slurm_option(arguments, "dependency"));
+	if (code == 0 && slurm_option(arguments, "nodes") != NULL &&
+	    request->resources.nodes < strtoull(slurm_option(arguments, "nodes"), NULL, 10))
+		slurm_warn(arguments,
+		           "the job has fewer tasks than --nodes asks for, so it gets one node for each task");
 	write_resources(request);
 	write_flags(request);
 	job_text_end_settings(request->settings, &settings);

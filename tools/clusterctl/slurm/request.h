@@ -4,12 +4,19 @@
 
 #include "options.h"
 
+#include "workflow/jobs/job.h"
+
+#define EXIT_BAD_VALUE 255
 #define SUBMISSION_FAILED "Batch job submission failed: "
 
-/* The resources that options ask for. A number that is 0 was not asked for, but `tasks` and `cpus` are at least 1. */
+/* The resources that options ask for. A number that is 0 was not asked for, but the first four are at least 1. */
 struct slurm_resources {
-	uint64_t tasks, cpus, gpus, gpus_per_task, megabytes, minutes;
-	uint64_t cpus_per_task, megabytes_per_cpu;
+	uint64_t tasks, nodes;
+	uint64_t most_nodes;            /* The options allow up to this many nodes. */
+	uint64_t cpus, gpus, megabytes; /* These are for each node, and suffice for the one with the most tasks. */
+	uint64_t all_gpus;              /* --gpus asks for these on all nodes together. */
+	uint64_t gpus_per_task, minutes;
+	uint64_t cpus_per_task, megabytes_per_cpu, megabytes_per_gpu;
 	bool has_tasks;         /* An option gives their number. */
 	bool wants_all_memory;  /* The option was --mem=0. */
 	struct slurm_list tags; /* These are the types of resources. */
@@ -20,20 +27,23 @@ struct slurm_request {
 	const struct slurm_arguments *arguments;
 	const char *name;    /* This is the default for the job's name. */
 	const char *command; /* `scontrol` shows this path. It may be NULL. */
-	struct slice script; /* Without a script, the job runs the command line of `srun`. */
+	struct slice script; /* Without a script, the job runs the command line of `srun`, or waits for `salloc`. */
 	struct slurm_resources resources;
 	const char *partition;
+	struct job_indexes indexes;  /* These are those of an array. */
+	bool has_task_ids;           /* Each task of the array gets a number for SLURM_JOB_ID. */
 	struct slurm_list variables; /* These describe the job, as NAME=VALUE. */
 	struct job_text *settings;
 };
 
 /* Each of these returns an exit code, after printing what is wrong. */
 
-/* resources.c: `tasks` applies if no option gives their number. */
-int slurm_resources_read(const struct slurm_arguments *arguments, uint64_t tasks,
+/* resources.c: `tasks` applies if no option gives their number, and 0 means one for each node. The number of nodes is as
+ * close to `nodes` as the options allow. */
+int slurm_resources_read(const struct slurm_arguments *arguments, uint64_t tasks, uint64_t nodes,
                          struct slurm_resources *ret_resources);
 /* placement.c: sets the partition and the settings that choose a node, and refuses a job that no node could run. It
- * also decides what --exclusive and --mem=0 amount to. */
+ * also decides the number of nodes, and what --exclusive and --mem=0 amount to. */
 int slurm_request_place(struct context *context, struct slurm_request *request);
 /* Gives 0 as the id for --test-only. */
 int slurm_request_submit(struct context *context, struct slurm_request *request, uint64_t *ret_job);

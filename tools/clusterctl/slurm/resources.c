@@ -3,7 +3,6 @@
 
 #include <string.h>
 
-#define EXIT_BAD_VALUE 255
 #define COUNT_MAX 1000000
 
 static int refuse_value(const char *name)
@@ -52,40 +51,89 @@ static int read_gpus(const struct slurm_arguments *arguments, struct slurm_resou
 		if (value != NULL && (value[0] == '\0' || !read_typed(value, resources, &counts[i])))
 			return refuse_value(names[i]);
 	}
-	uint64_t per_node = counts[1] != 0 ? counts[1] : resources->gpus;
-	if (per_node != 0 && counts[0] > per_node)
-		return slurm_error("these GPUs need several nodes, but a job runs on one node; submit an array");
-	resources->gpus = counts[0] != 0 ? counts[0] : per_node;
+	resources->gpus = counts[1] != 0 ? counts[1] : resources->gpus;
+	resources->all_gpus = counts[0];
 	resources->gpus_per_task = counts[2];
+	return 0;
+}
+
+static uint64_t larger(uint64_t one, uint64_t other)
+{
+	return one > other ? one : other;
+}
+
+static uint64_t smaller(uint64_t one, uint64_t other)
+{
+	return one < other ? one : other;
+}
+
+/* Returns how many nodes `total` needs, or 0 if either number is 0. */
+static uint64_t divide(uint64_t total, uint64_t each)
+{
+	return each != 0 ? (total + each - 1) / each : 0;
+}
+
+/* Without --nodes, the least number is that of the named nodes, and the most is that of the tasks. */
+static int read_range(const struct slurm_arguments *arguments, uint64_t *ret_least, uint64_t *ret_most)
+{
+	const char *text = slurm_option(arguments, "nodes"), *dash = text != NULL ? strchr(text, '-') : NULL;
+	struct slurm_list named;
+	*ret_least = slurm_read_hosts(slurm_option(arguments, "nodelist"), &named) ? larger(named.count, 1) : 1;
+	*ret_most = COUNT_MAX;
+	bool is_valid = text == NULL ||
+	                (slurm_read_number(slurm_text("%.*s", (int)strcspn(text, "-"), text), COUNT_MAX, ret_least) &&
+	                 slurm_read_number(dash != NULL ? dash + 1 : text, COUNT_MAX, ret_most));
+	return is_valid && *ret_least > 0 && *ret_least <= *ret_most ? 0 : refuse_value("nodes");
+}
+
+/* `resources->nodes` has the wish. `tasks` is 0 if their number depends on the nodes. */
+static int choose_nodes(const struct slurm_arguments *arguments, uint64_t tasks, uint64_t per_node,
+                        struct slurm_resources *resources)
+{
+	uint64_t least, most, needed = larger(divide(tasks, per_node), divide(resources->all_gpus, resources->gpus));
+	int code = read_range(arguments, &least, &most);
+	if (code != 0)
+		return code;
+	if (resources->has_tasks && tasks < least && slurm_option(arguments, "nodes") == NULL)
+		return slurm_error("--nodelist has more nodes than there are tasks; add --nodes to use any of them");
+	if (resources->has_tasks && tasks < least)
+		least = tasks;
+	most = larger(least, smaller(most, needed != 0                ? needed
+	                                   : tasks != 0               ? tasks
+	                                   : resources->all_gpus != 0 ? resources->all_gpus
+	                                                              : most));
+	if (needed > most || (resources->has_tasks && needed > tasks))
+		return slurm_error("the tasks or the GPUs need %s nodes, which is more than the other options allow",
+		                   DECIMAL(needed));
+	resources->nodes = smaller(larger(resources->nodes, larger(least, needed)), most);
+	resources->most_nodes = most;
 	return 0;
 }
 
 static int read_tasks(const struct slurm_arguments *arguments, uint64_t otherwise, struct slurm_resources *resources)
 {
-	const char *nodes = slurm_option(arguments, "nodes");
-	uint64_t tasks = 0, per_node = 0, per_gpu = 0, least_nodes = 1;
+	uint64_t tasks = 0, per_node = 0, per_gpu = 0, per_task = resources->gpus_per_task;
 	if (!slurm_option_count(arguments, "ntasks", &tasks) ||
 	    !slurm_option_count(arguments, "ntasks-per-node", &per_node) ||
 	    !slurm_option_count(arguments, "ntasks-per-gpu", &per_gpu))
 		return EXIT_FAILED;
-	if (nodes != NULL &&
-	    (!slurm_read_number(slurm_text("%.*s", (int)strcspn(nodes, "-"), nodes), COUNT_MAX, &least_nodes) ||
-	     least_nodes == 0))
-		return refuse_value("nodes");
-	if (least_nodes > 1 || (per_node != 0 && tasks > per_node))
-		return slurm_error(
-			"--%s asks for several nodes, but a job runs on one node; submit an array, or a task group "
-			"with `clusterctl submit --group`",
-			least_nodes > 1 ? "nodes" : "ntasks-per-node");
-	if (per_gpu != 0 && resources->gpus == 0)
-		resources->gpus = (tasks + per_gpu - 1) / per_gpu;
-	tasks = tasks != 0 ? tasks : per_node != 0 ? per_node : per_gpu * resources->gpus;
-	if (tasks == 0 && resources->gpus_per_task != 0)
-		tasks = resources->gpus / resources->gpus_per_task;
+	if (resources->gpus == 0 && resources->all_gpus == 0)
+		resources->all_gpus = divide(tasks, per_gpu);
+	if (tasks == 0 && per_node == 0)
+		tasks = per_gpu != 0 || per_task == 0 ? per_gpu * resources->all_gpus : resources->all_gpus / per_task;
+	if (tasks == 0 && per_node == 0)
+		per_node = per_gpu != 0 || per_task == 0 ? per_gpu * resources->gpus : resources->gpus / per_task;
 	resources->has_tasks = tasks != 0;
-	resources->tasks = tasks != 0 ? tasks : otherwise;
-	if (resources->tasks * resources->gpus_per_task > resources->gpus)
-		resources->gpus = resources->tasks * resources->gpus_per_task;
+	int code = choose_nodes(arguments, tasks != 0 || per_node != 0 ? tasks : otherwise, per_node, resources);
+	if (code != 0)
+		return code;
+	resources->has_tasks |= per_node != 0;
+	resources->tasks = tasks != 0      ? tasks
+	                   : per_node != 0 ? per_node * resources->nodes
+	                                   : larger(otherwise, resources->nodes);
+	resources->gpus = larger(resources->all_gpus != 0 ? divide(resources->all_gpus, resources->nodes)
+	                                                  : resources->gpus,
+	                         divide(resources->tasks, resources->nodes) * per_task);
 	return 0;
 }
 
@@ -96,7 +144,8 @@ static int read_cpus(const struct slurm_arguments *arguments, struct slurm_resou
 	    !slurm_option_count(arguments, "cpus-per-gpu", &per_gpu) ||
 	    !slurm_option_count(arguments, "mincpus", &least))
 		return EXIT_FAILED;
-	resources->cpus = resources->tasks * (resources->cpus_per_task != 0 ? resources->cpus_per_task : 1);
+	resources->cpus = divide(resources->tasks, resources->nodes) *
+	                  (resources->cpus_per_task != 0 ? resources->cpus_per_task : 1);
 	least = per_gpu * resources->gpus > least ? per_gpu * resources->gpus : least;
 	resources->cpus = least > resources->cpus ? least : resources->cpus;
 	return 0;
@@ -122,6 +171,7 @@ static int read_memory(const struct slurm_arguments *arguments, struct slurm_res
 				return slurm_error("--mem-per-gpu needs --gpus or --gres");
 			resources->wants_all_memory = size == 0;
 			resources->megabytes_per_cpu = i == 1 ? size : 0;
+			resources->megabytes_per_gpu = i == 2 ? size : 0;
 		}
 		if (found > 0)
 			break;
@@ -129,10 +179,11 @@ static int read_memory(const struct slurm_arguments *arguments, struct slurm_res
 	return 0;
 }
 
-int slurm_resources_read(const struct slurm_arguments *arguments, uint64_t tasks, struct slurm_resources *ret_resources)
+int slurm_resources_read(const struct slurm_arguments *arguments, uint64_t tasks, uint64_t nodes,
+                         struct slurm_resources *ret_resources)
 {
 	const char *time = slurm_option(arguments, "time");
-	*ret_resources = (struct slurm_resources){0};
+	*ret_resources = (struct slurm_resources){.nodes = nodes};
 	if (time != NULL && !slurm_read_minutes(time, &ret_resources->minutes))
 		return refuse_value("time");
 	int code = read_gpus(arguments, ret_resources);

@@ -23,10 +23,16 @@
 #define VARIABLE_INPUT "CLUSTERD_SLURM_INPUT"
 #define VARIABLE_COMMENT "CLUSTERD_SLURM_COMMENT"
 #define VARIABLE_COMMAND "CLUSTERD_SLURM_COMMAND"
+#define VARIABLE_LOGIN \
+	"CLUSTERD_SLURM_LOGIN" /* The job gets a login's variables. With "PATH", that also replaces its PATH. */
+#define VARIABLE_KEY "CLUSTERD_SLURM_KEY" /* A job has this random text if steps come to its runners from elsewhere. */
+#define VARIABLE_BESIDE "CLUSTERD_SLURM_BESIDE" /* `srun --jobid` sets this for a second runner in the same task. */
 /* The runner sets this to the path of a file in which the steps count themselves, and lock the job's CPUs and GPUs. */
 #define VARIABLE_STEPS "CLUSTERD_SLURM_STEPS"
 #define FIRST_STEP_BYTE (1L << 21) /* Each step also locks the byte at this offset plus its process id. */
 #define STEPS_CLOSED (1L << 30) /* The file gets this size when the job is stopped, so that no further step starts. */
+
+#define GPU_VARIABLES "CUDA_VISIBLE_DEVICES,ROCR_VISIBLE_DEVICES,GPU_DEVICE_ORDINAL"
 
 #define RUNNER_LIMIT_NAMES "STACK,NOFILE,CORE"
 static const int runner_limits[] = {RLIMIT_STACK, RLIMIT_NOFILE, RLIMIT_CORE};
@@ -34,17 +40,26 @@ static const int runner_limits[] = {RLIMIT_STACK, RLIMIT_NOFILE, RLIMIT_CORE};
 
 enum runner_recipients { TO_STEPS, TO_SCRIPT, TO_WHOLE_JOB };
 
-/* `argv` has the script's copy and its arguments, or else the command line of `srun`. */
+/* `argv` has the script's copy and its arguments, the command line of `srun`, "salloc", or the arguments of a relay. */
 int runner_main(char **argv);
-/* Returns the command that runs this command line of `srun` below a runner. */
+/* Returns the command that runs this command line of `srun` or `salloc` below a runner. */
 struct slurm_list runner_step_command(const struct slurm_arguments *arguments);
 /* Returns the real-time signal for that request, or 0 if the signal is not one of RUNNER_SIGNAL_NAMES. */
 int runner_encode_signal(int number, enum runner_recipients recipients);
 /* Gives the file name that a pattern means inside a job. */
 const char *runner_file_name(const char *pattern, const char *step, const char *rank);
 const char *runner_variable(const char *name, const char *otherwise);
-/* Gives the value to each of the variables, whose names are separated by spaces. NULL leaves them as they are. */
+/* Gives the value to each of the variables, whose names are separated by spaces or commas. NULL leaves them as they are. */
 void runner_set(const char *names, const char *value);
+/* Sets the variables that describe a job's nodes. */
+void runner_describe_nodes(struct slurm_list nodes, uint64_t cpus);
+struct slurm_list runner_nodes(void); /* These are the job's nodes, in the order of its tasks. */
+size_t runner_position(void);         /* This is the position of this node among them. */
+void runner_check_tmpdir(void);
+void runner_tell_of_memory(void);
+/* A child of the runner calls the first before it runs anything. The second takes the command line of `srun`. */
+void runner_prepare_child(void);
+int runner_run_step(char **argv);
 
 /* step.c: starts the tasks of `srun` inside a job, and returns the exit code. */
 int step_run(const struct slurm_arguments *arguments);

@@ -27,9 +27,9 @@ const struct slurm_field sacct_fields[] = {
 	{"Reason", 0, NULL, VALUE_REASON, 22},
 	{"ExitCode", 0, NULL, VALUE_EXIT_CODE, 8},
 	{"NodeList", 0, NULL, VALUE_NODE, 15},
-	{"NNodes", 0, NULL, VALUE_ONE, 8},
+	{"NNodes", 0, NULL, VALUE_NODES, 8},
 	{"AllocCPUS", 0, NULL, VALUE_CPUS, 10},
-	{"AllocNodes", 0, NULL, VALUE_ONE, 10},
+	{"AllocNodes", 0, NULL, VALUE_NODES, 10},
 	{"NCPUS", 0, NULL, VALUE_CPUS, 10},
 	{"ReqCPUS", 0, NULL, VALUE_CPUS, 8},
 	{"NTasks", 0, NULL, VALUE_TASKS, 8},
@@ -55,10 +55,10 @@ const struct slurm_field sacct_fields[] = {
 /* clang-format on */
 
 /* As in Slurm, the beginning of a name is enough, and means the first such field in the alphabet. */
-static const struct slurm_field *find_field(const char *name)
+static const struct slurm_field *find_field(const struct slurm_field *fields, const char *name)
 {
 	const struct slurm_field *found = NULL;
-	for (const struct slurm_field *field = sacct_fields; field->name != NULL && name[0] != '\0'; field++) {
+	for (const struct slurm_field *field = fields; field->name != NULL && name[0] != '\0'; field++) {
 		if (strncasecmp(field->name, name, strlen(name)) == 0 &&
 		    (found == NULL || strcasecmp(field->name, found->name) < 0))
 			found = field;
@@ -66,15 +66,16 @@ static const struct slurm_field *find_field(const char *name)
 	return found;
 }
 
-static struct slurm_list all_names(void)
+struct slurm_list accounting_names(const struct slurm_field *fields)
 {
 	struct slurm_list names = {0};
-	for (const struct slurm_field *field = sacct_fields; field->name != NULL; field++)
+	for (const struct slurm_field *field = fields; field->name != NULL; field++)
 		list_add(&names, field->name);
 	return names;
 }
 
-static int read_columns(const struct slurm_arguments *arguments, struct slurm_columns *ret_columns)
+int accounting_read_columns(const struct slurm_arguments *arguments, const struct slurm_field *fields,
+                            const char *otherwise, struct slurm_columns *ret_columns)
 {
 	const char *format = slurm_option(arguments, "format"), *delimiter = slurm_option(arguments, "delimiter");
 	bool is_bare = slurm_option(arguments, "parsable2") != NULL,
@@ -85,10 +86,10 @@ static int read_columns(const struct slurm_arguments *arguments, struct slurm_co
 		                                                   : format;
 	*ret_columns = (struct slurm_columns){.marks_cuts = true};
 	if (format != NULL && strcasecmp(format, "all") == 0)
-		format = list_join(all_names(), ",");
-	LIST_EACH (item, list_split(format != NULL ? format : FORMAT, ", ")) {
+		format = list_join(accounting_names(fields), ",");
+	LIST_EACH (item, list_split(format != NULL ? format : otherwise, ", ")) {
 		const char *name = slurm_text("%.*s", (int)strcspn(item, "%"), item);
-		const struct slurm_field *field = find_field(name);
+		const struct slurm_field *field = find_field(fields, name);
 		if (field == NULL)
 			return slurm_error("Invalid field requested: \"%s\"", name);
 		int width = item[strlen(name)] == '%' ? (short)strtol(item + strlen(name) + 1, NULL, 10) : field->width;
@@ -102,8 +103,11 @@ static int read_columns(const struct slurm_arguments *arguments, struct slurm_co
 	return 0;
 }
 
-static void print_rule(const struct slurm_columns *columns)
+void accounting_print_header(const struct slurm_arguments *arguments, const struct slurm_columns *columns)
 {
+	columns_print_header(arguments, columns);
+	if (slurm_option(arguments, "noheader") != NULL || columns->count == 0 || columns->all[0].width == 0)
+		return;
 	for (size_t i = 0; i < columns->count; i++) {
 		for (int j = 0; j < abs(columns->all[i].width); j++)
 			putchar('-');
@@ -158,26 +162,25 @@ int run_sacct(struct context *context, const struct slurm_arguments *arguments)
 	struct slurm_rows rows;
 	msec end = MSEC_NEVER;
 	if (slurm_option(arguments, "helpformat") != NULL)
-		return puts(list_join(all_names(), "\n")) < 0;
+		return puts(list_join(accounting_names(sacct_fields), "\n")) < 0;
 	if (arguments->word_count > 0)
 		return slurm_error("Unknown arguments: %s", arguments->words[0]);
-	if (read_columns(arguments, &columns) != 0 || read_filter(context, arguments, &filter, &end) != 0)
+	if (accounting_read_columns(arguments, sacct_fields, FORMAT, &columns) != 0 ||
+	    read_filter(context, arguments, &filter, &end) != 0)
 		return EXIT_FAILED;
 	unsigned states = filter.states;
 	msec start = slurm_option(arguments, "starttime") != NULL ? filter.ended_since : MSEC_NEVER;
 	filter.states = 0;
 	if (slurm_rows_load(context, &filter, &rows) != 0)
 		return EXIT_FAILED;
-	columns_print_header(arguments, &columns);
-	if (slurm_option(arguments, "noheader") == NULL && columns.count > 0 && columns.all[0].width != 0)
-		print_rule(&columns);
+	accounting_print_header(arguments, &columns);
 	bool has_steps = slurm_option(arguments, "allocations") == NULL;
 	for (size_t i = 0; i < rows.count; i++) {
 		struct slurm_row row = rows.all[i];
 		if (row.job->submitted > end)
 			continue;
 		if (row.state == STATE_COMPLETING) /* Slurm's accounting lacks that state. */
-			row.state = row.job->is_ending ? STATE_CANCELLED : STATE_RUNNING;
+			row.state = row.job->is_ending && !row.has_outcome ? STATE_CANCELLED : STATE_RUNNING;
 		if (!has_been_in(&row, states, start, end))
 			continue;
 		if (is_selected(&filter, row.job->id, NULL))

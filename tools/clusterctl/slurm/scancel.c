@@ -53,14 +53,18 @@ static int signal_rows(struct context *context, const struct slurm_row *rows, si
 	if (rows->job->input == NULL)
 		return tell_failure(context, rows->job->id);
 	for (const struct slurm_row *row = rows; row < rows + count; row++) {
-		has_any |= row->state != STATE_PENDING;
-		if (row->state != STATE_PENDING &&
-		    try_ask(context,
-		            REQUEST(signal_task, TaskControl, .node = row->node_id, .allocation = row->allocation,
-		                    .signal = (uint32_t)(has_runner ? runner_encode_signal(number, recipients)
-		                                                    : number)),
-		            NULL) != 0)
-			return tell_failure(context, row->job->id);
+		size_t nodes = row->state == STATE_PENDING ? 0 : recipients == TO_SCRIPT ? 1 : row->node_count;
+		has_any |= nodes > 0;
+		for (size_t i = 0; i < nodes; i++) {
+			const struct slurm_row *member = slurm_row_member(row, i);
+			if (try_ask(context,
+			            REQUEST(signal_task, TaskControl, .node = member->node_id,
+			                    .allocation = member->allocation,
+			                    .signal = (uint32_t)(has_runner ? runner_encode_signal(number, recipients)
+			                                                    : number)),
+			            NULL) != 0)
+				return tell_failure(context, row->job->id);
+		}
 	}
 	if (!has_any)
 		slurm_error("Kill job error on job id %" PRIu64 ": Job is pending execution", rows->job->id);

@@ -24,7 +24,7 @@ static const struct {
 	{"\nRestarts=", VALUE_RESTARTS}, {"ExitCode=", VALUE_EXIT_CODE},     {"\nRunTime=", VALUE_ELAPSED},
 	{"TimeLimit=", VALUE_LIMIT},     {"\nSubmitTime=", VALUE_SUBMITTED}, {"\nStartTime=", VALUE_STARTED},
 	{"EndTime=", VALUE_ENDED},       {"\nPartition=", VALUE_PARTITION},  {"\nReqNodeList=", VALUE_ASKED_NODES},
-	{"\nNodeList=", VALUE_NODE},     {"?BatchHost=", VALUE_NODE},        {"\nNumNodes=", VALUE_ONE},
+	{"\nNodeList=", VALUE_NODE},     {"?BatchHost=", VALUE_FIRST_NODE},  {"\nNumNodes=", VALUE_NODES},
 	{"NumCPUs=", VALUE_CPUS},        {"NumTasks=", VALUE_TASKS},         {"CPUs/Task=", VALUE_CPUS_PER_TASK},
 	{"\nTRES=", VALUE_TRES},         {"\nMinMemoryNode=", VALUE_MEMORY}, {"\nFeatures=", VALUE_FEATURES},
 	{"\nCommand=", VALUE_COMMAND},   {"\nWorkDir=", VALUE_DIRECTORY},    {"?Comment=", VALUE_COMMENT},
@@ -124,9 +124,9 @@ static const char *act(struct context *context, struct job_selector id, Clusterd
 	struct job_selector ids[2] = {id};
 	struct job_filter filter = {.ids = ids, .id_count = 1, .states = ACTIVE_STATES, .ended_since = MSEC_NEVER};
 	struct slurm_rows rows;
-	bool requeues = action == SCHEDULE_ON_WIRE(REQUEUE), is_of_tasks = id.tasks.tasks != 0, has_acted = false;
 	if (slurm_rows_load(context, &filter, &rows) != 0)
 		return "Unable to contact the cluster";
+	bool requeues = action == SCHEDULE_ON_WIRE(REQUEUE), is_of_tasks = ids->tasks.tasks != 0, has_acted = false;
 	if (rows.count == 0)
 		return !ids[0].is_found ? "Invalid job id specified"
 		       : requeues
@@ -141,7 +141,7 @@ static const char *act(struct context *context, struct job_selector id, Clusterd
 		if (requeues && row->state == STATE_PENDING)
 			continue;
 		if (try_ask(context,
-		            REQUEST(control_schedule, ControlSchedule, .job = id.job,
+		            REQUEST(control_schedule, ControlSchedule, .job = ids->job,
 		                    .task = is_of_tasks ? row->indexes[0] : 0,
 		                    .action = is_of_tasks ? SCHEDULE_ON_WIRE(REQUEUE_TASK) : action),
 		            NULL) != 0)

@@ -120,3 +120,13 @@ const char *list_json(struct slurm_list list)
 	buffer_append_char(&text, ']');
 	return slurm_keep(&text);
 }
+
+struct slice slurm_pack_list(char *const *entries)
+{
+	struct buffer list = BUFFER_EMPTY;
+	for (; *entries != NULL; entries++)
+		buffer_append(&list, *entries, strlen(*entries) + 1);
+	struct slice packed = {arena_string(&slurm_arena, (struct slice){buffer_string(&list), list.size}), list.size};
+	buffer_finish(&list);
+	return packed;
+}

@@ -27,11 +27,11 @@ const struct slurm_field squeue_fields[] = {
 	{"Reason", 'r', "REASON", VALUE_REASON, 0},
 	{"ReasonList", 'R', "NODELIST(REASON)", VALUE_NODE_OR_REASON, 0},
 	{"NodeList", 'N', "NODELIST", VALUE_NODE, 0},
-	{"BatchHost", 'B', "EXEC_HOST", VALUE_NODE, 0},
+	{"BatchHost", 'B', "EXEC_HOST", VALUE_FIRST_NODE, 0},
 	{"ReqNodes", 'n', "REQ_NODES", VALUE_ASKED_NODES, 0},
 	{"Feature", 'f', "FEATURES", VALUE_FEATURES, 0},
 	{"Dependency", 'E', "DEPENDENCY", VALUE_DEPENDENCY, 0},
-	{"NumNodes", 'D', "NODES", VALUE_ONE, 0},
+	{"NumNodes", 'D', "NODES", VALUE_NODES, 0},
 	{"NumCPUs", 'C', "CPUS", VALUE_CPUS, 0},
 	{"NumTasks", 0, "TASKS", VALUE_TASKS, 0},
 	{"MinCpus", 'c', "MIN_CPUS", VALUE_CPUS_PER_TASK, 0},
@@ -108,9 +108,25 @@ static int read_order(const char *text, struct slurm_columns *keys)
 	return 0;
 }
 
+/* Programs poll a single id until it is invalid. As in Slurm, other options play no part in that. */
+static int check_id(struct context *context, const struct job_filter *filter, msec since)
+{
+	struct job_selector ids[2] = {filter->ids[0]};
+	struct slurm_rows rows;
+	if (!ids->is_found &&
+	    slurm_rows_load(context, &(struct job_filter){.ids = ids, .id_count = 1, .ended_since = MSEC_NEVER},
+	                    &rows) != 0)
+		return EXIT_FAILED;
+	if (ids->is_found && (ids->finished == 0 || ids->finished >= since))
+		return 0;
+	fprintf(stderr, "slurm_load_jobs error: Invalid job id specified\n");
+	return EXIT_FAILED;
+}
+
 int run_squeue(struct context *context, const struct slurm_arguments *arguments)
 {
-	struct job_filter filter = {.ended_since = wall_ms() - (msec)ENDED_JOBS_SECONDS * 1000};
+	msec since = wall_ms() - (msec)ENDED_JOBS_SECONDS * 1000;
+	struct job_filter filter = {0};
 	struct order order = {.context = context, .arguments = arguments};
 	struct slurm_columns columns;
 	struct slurm_rows rows;
@@ -122,15 +138,10 @@ int run_squeue(struct context *context, const struct slurm_arguments *arguments)
 	    job_filter_read(context, arguments, &filter) != 0)
 		return EXIT_FAILED;
 	filter.states = filter.states != 0 ? filter.states : ACTIVE_STATES;
-	filter.ended_since = (filter.states & ~ACTIVE_STATES) == 0 ? MSEC_NEVER
-	                     : filter.id_count > 0                 ? 0
-	                                                           : filter.ended_since;
-	if (slurm_rows_load(context, &filter, &rows) != 0)
+	filter.ended_since = (filter.states & ~ACTIVE_STATES) == 0 ? MSEC_NEVER : since;
+	if (slurm_rows_load(context, &filter, &rows) != 0 ||
+	    (filter.id_count == 1 && check_id(context, &filter, since) != 0))
 		return EXIT_FAILED;
-	if (filter.id_count == 1 && !filter.ids[0].is_found && filter.users.count + filter.names.count == 0) {
-		fprintf(stderr, "slurm_load_jobs error: Invalid job id specified\n");
-		return EXIT_FAILED;
-	}
 	if (rows.count > 0)
 		qsort(rows.all, rows.count, sizeof *rows.all, compare_usually);
 	if (rows.count > 0 && order.keys.count > 0)

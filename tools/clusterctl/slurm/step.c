@@ -1,89 +1,21 @@
-/* Inside a job, `srun` starts its tasks as children, each with its rank. Steps that run at the same time share the job's
- * CPUs and GPUs by locking one byte of the runner's file for each, so a step waits until enough of them are free. */
-#include "request.h"
-#include "runner.h"
+/* Inside a job, `srun` starts its children with their streams, passes signals on to them, and waits for them. The children
+ * are the tasks on this node, each with its rank, or else the parts of the step. See step.h. */
+#include "step.h"
 
 #include "os/file.h"
 #include "process/launch.h"
+#include "records/personal_task.h"
 
 #include <errno.h>
 #include <limits.h>
-#include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
-#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define VARIABLE_NESTED "CLUSTERD_SLURM_IN_STEP" /* A step inside a step uses the CPUs that the outer one has locked. */
-#define GUARD_BYTE 0                             /* A step locks this byte while it takes its other locks. */
-#define FIRST_CPU_BYTE 1
-#define FIRST_GPU_BYTE (1 << 20)
-#define RETRY_MS 50
 #define LINE_MAX_BYTES 65536
-
-struct step {
-	const struct slurm_arguments *arguments;
-	struct slurm_resources resources;
-	const char *id;
-	struct slurm_list gpus;
-	bool shares_terminal; /* The tasks stay in this process's group, because only that group may read the terminal. */
-	pid_t *tasks;         /* A task that has ended has 0. */
-	size_t running;
-	int code;
-};
-
-/* --- The job's CPUs and GPUs --- */
-
-static bool lock(int file, off_t start, off_t size, short type, int command)
-{
-	return fcntl(file, command,
-	             &(struct flock){.l_type = type, .l_whence = SEEK_SET, .l_start = start, .l_len = size}) == 0;
-}
-
-static bool lock_resources(struct step *step, int file, uint64_t cpus, struct slurm_list gpus)
-{
-	uint64_t taken = 0;
-	step->gpus = (struct slurm_list){0};
-	for (uint64_t i = 0; i < cpus && taken < step->resources.cpus; i++)
-		taken += lock(file, FIRST_CPU_BYTE + (off_t)i, 1, F_WRLCK, F_SETLK);
-	for (size_t i = 0; taken == step->resources.cpus && i < gpus.count && step->gpus.count < step->resources.gpus;
-	     i++) {
-		if (lock(file, FIRST_GPU_BYTE + (off_t)i, 1, F_WRLCK, F_SETLK))
-			list_add(&step->gpus, gpus.all[i]);
-	}
-	return taken == step->resources.cpus && step->gpus.count == step->resources.gpus;
-}
-
-/* The locks end with this process. The size of the file is the number of steps so far. */
-static int take_resources(struct step *step)
-{
-	uint64_t cpus = strtoull(runner_variable("CLUSTERD_CPUS", "1"), NULL, 10);
-	struct slurm_list gpus = list_split(getenv("CLUSTERD_RESOURCE_GPU"), ",");
-	bool overlaps = slurm_option(step->arguments, "overlap") != NULL || getenv(VARIABLE_NESTED) != NULL;
-	int file = open(runner_variable(VARIABLE_STEPS, ""), O_RDWR | O_CLOEXEC);
-	const char *failure = step->resources.cpus > cpus         ? "More processors requested than permitted"
-	                      : step->resources.gpus > gpus.count ? "Invalid generic resource (gres) specification"
-	                      : !lock(file, FIRST_STEP_BYTE + getpid(), 1, F_WRLCK, F_SETLK)
-	                              ? "Job/step already completing or completed"
-	                              : NULL;
-	for (struct stat status; failure == NULL; poll(NULL, 0, RETRY_MS)) {
-		if (!lock(file, GUARD_BYTE, 1, F_WRLCK, F_SETLKW) || fstat(file, &status) != 0 ||
-		    status.st_size >= STEPS_CLOSED) {
-			failure = "Job/step already completing or completed";
-		} else if ((overlaps || lock_resources(step, file, cpus, gpus)) &&
-		           pwrite(file, "", 1, status.st_size) == 1) {
-			step->id = slurm_text("%lld", (long long)status.st_size);
-			step->gpus = overlaps ? (struct slurm_list){gpus.all, step->resources.gpus} : step->gpus;
-			lock(file, GUARD_BYTE, 1, F_UNLCK, F_SETLK);
-			return 0;
-		}
-		lock(file, 0, FIRST_STEP_BYTE, F_UNLCK, F_SETLK);
-	}
-	return slurm_error("Unable to create step for job %s: %s", getenv("SLURM_JOB_ID"), failure);
-}
 
 /* --- The streams of the tasks --- */
 
@@ -141,6 +73,7 @@ static pid_t start_broadcast(size_t count, int *ret_inputs)
 	sigset_t all;
 	sigfillset(&all);
 	sigprocmask(SIG_SETMASK, &all, NULL); /* The runner signals this process together with the tasks. */
+	prctl(PR_SET_PDEATHSIG, SIGKILL);
 	char piece[PIPE_BUF];
 	for (ssize_t size; (size = read(STDIN_FILENO, piece, sizeof piece)) > 0;) {
 		for (size_t i = 0; i < count; i++)
@@ -149,11 +82,31 @@ static pid_t start_broadcast(size_t count, int *ret_inputs)
 	_exit(0);
 }
 
-/* Returns `otherwise` if the option names no file, and -1 after printing an error. */
-static int open_stream(const struct step *step, const char *name, size_t rank, int flags, int otherwise)
+static bool differs_among_nodes(const char *pattern)
+{
+	for (const char *at = pattern; strchr(pattern, '\\') == NULL && (at = strchr(at, '%')) != NULL;
+	     at += *at != '\0') {
+		at += 1 + strspn(at + 1, "0123456789");
+		if (*at != '\0' && strchr("tnN", *at) != NULL)
+			return true;
+	}
+	return false;
+}
+
+/* Returns the option's pattern if this process opens that file. The leader opens a file that several nodes share. */
+static const char *own_pattern(const struct step *step, const char *name)
 {
 	const char *pattern = slurm_option(step->arguments, name);
 	if (pattern == NULL || strcmp(pattern, "all") == 0)
+		return NULL;
+	return (differs_among_nodes(pattern) ? step->own != NULL : !step->follows) ? pattern : NULL;
+}
+
+/* Returns `otherwise` if this process opens no such file, and -1 after printing an error. */
+static int open_stream(const struct step *step, const char *name, size_t rank, int flags, int otherwise)
+{
+	const char *pattern = own_pattern(step, name);
+	if (pattern == NULL)
 		return otherwise;
 	const char *path = strcmp(pattern, "none") == 0 ? "/dev/null"
 	                                                : runner_file_name(pattern, step->id, DECIMAL(rank));
@@ -163,21 +116,23 @@ static int open_stream(const struct step *step, const char *name, size_t rank, i
 	return file;
 }
 
-/* All files are opened, and so emptied, before the first task writes. Each task has three descriptors in `ret_streams`. */
+/* All files are opened, and so emptied, before the first child writes. Each child has three descriptors in `ret_streams`. */
 static bool open_streams(const struct step *step, const int *inputs, int *ret_streams)
 {
 	const char *mode = slurm_option(step->arguments, "open-mode");
 	mode = mode != NULL ? mode : runner_variable("SLURM_OPEN_MODE", "t");
 	int flags = O_WRONLY | O_CREAT | O_APPEND | (mode[0] == 'a' || mode[0] == 'A' ? 0 : O_TRUNC);
-	bool has_output = slurm_option(step->arguments, "output") != NULL;
-	for (size_t rank = 0; rank < step->resources.tasks; rank++) {
-		int *own = ret_streams + 3 * rank;
-		if ((own[0] = open_stream(step, "input", rank, O_RDONLY, inputs[rank])) < 0 ||
+	bool joins = slurm_option(step->arguments, "output") != NULL && slurm_option(step->arguments, "error") == NULL;
+	for (size_t child = 0; child < step->count; child++) {
+		size_t rank = step->own != NULL ? step->own->first_rank + child : 0;
+		int *own = ret_streams + 3 * child;
+		if ((own[0] = open_stream(step, "input", rank, O_RDONLY, inputs[child])) < 0 ||
 		    (own[1] = open_stream(step, "output", rank, flags, STDOUT_FILENO)) < 0 ||
-		    (own[2] = open_stream(step, "error", rank, flags, has_output ? own[1] : STDERR_FILENO)) < 0)
+		    (own[2] = open_stream(step, "error", rank, flags,
+		                          joins && own[1] != STDOUT_FILENO ? own[1] : STDERR_FILENO)) < 0)
 			return false;
 		const char *label = slurm_text("%*zu", (int)strlen(DECIMAL(step->resources.tasks - 1)), rank);
-		for (int i = 1; i <= 2 && slurm_option(step->arguments, "label") != NULL; i++) {
+		for (int i = 1; i <= 2 && step->own != NULL && slurm_option(step->arguments, "label") != NULL; i++) {
 			if ((own[i] = start_labeller(own[i], label)) < 0)
 				return slurm_error("cannot label the output: %s", strerror(errno)) == 0;
 		}
@@ -185,28 +140,58 @@ static bool open_streams(const struct step *step, const int *inputs, int *ret_st
 	return true;
 }
 
-/* --- The tasks --- */
+/* --- The children --- */
 
 static void describe_step(const struct step *step)
 {
 	const struct slurm_resources *resources = &step->resources;
-	struct slurm_list ranks = {0};
-	for (size_t rank = 0; rank < resources->tasks; rank++)
-		list_add(&ranks, slurm_text("%zu", rank));
+	struct slurm_list nodes = {0};
+	for (size_t i = 0; i < step->part_count; i++)
+		list_add(&nodes, step->parts[i].node);
 	slurm_export(step->arguments);
-	runner_set("SLURM_NTASKS SLURM_NPROCS SLURM_STEP_NUM_TASKS SLURM_TASKS_PER_NODE SLURM_STEP_TASKS_PER_NODE",
-	           DECIMAL(resources->tasks));
+	runner_set("SLURM_NTASKS SLURM_NPROCS SLURM_STEP_NUM_TASKS", DECIMAL(resources->tasks));
+	runner_set("SLURM_TASKS_PER_NODE SLURM_STEP_TASKS_PER_NODE", slurm_shares_text(resources->tasks, nodes.count));
 	runner_set("SLURM_CPUS_PER_TASK", resources->cpus_per_task != 0 ? DECIMAL(resources->cpus_per_task) : NULL);
 	runner_set("SLURM_STEP_ID SLURM_STEPID", step->id);
-	runner_set("SLURM_GTIDS", list_join(ranks, ","));
-	runner_set("SLURM_JOB_NODELIST SLURM_NODELIST SLURM_STEP_NODELIST", getenv("CLUSTERD_NODE"));
-	runner_set("SLURM_STEP_NUM_NODES SLURM_JOB_NUM_NODES SLURM_NNODES " VARIABLE_NESTED, "1");
-	runner_set("SLURM_NODEID", "0");
-	runner_set("CUDA_VISIBLE_DEVICES", step->gpus.count > 0 ? list_join(step->gpus, ",") : NULL);
-	runner_set("SLURM_STEP_GPUS", getenv("CLUSTERD_RESOURCE_GPU") != NULL ? getenv("CUDA_VISIBLE_DEVICES") : NULL);
+	runner_set("SLURM_STEP_NODELIST", list_join(nodes, ","));
+	runner_set("SLURM_STEP_NUM_NODES SLURM_NNODES", DECIMAL(nodes.count));
+	runner_set(VARIABLE_NESTED, "1");
 }
 
-static _Noreturn void become_task(const struct step *step, size_t rank, const int *streams)
+/* Sets the variables for `count` of the part's GPUs, from `first` on. */
+static void describe_gpus(const struct step_part *part, size_t first, size_t count)
+{
+	struct slurm_list all = list_split(getenv("CLUSTERD_RESOURCE_GPU"), ","), ids = {0};
+	for (size_t i = first; i < first + count; i++)
+		list_add(&ids, all.all[strtoul(part->gpus.all[i], NULL, 10)]);
+	runner_set(GPU_VARIABLES, ids.count > 0 ? list_join(ids, ",") : NULL);
+}
+
+static void describe_part(const struct step_part *part)
+{
+	struct slurm_list ranks = {0};
+	for (size_t i = 0; i < part->tasks; i++)
+		list_add(&ranks, slurm_text("%s", DECIMAL(part->first_rank + i)));
+	runner_set("SLURM_GTIDS", list_join(ranks, ","));
+	runner_set("SLURM_NODEID", DECIMAL(part->position));
+	describe_gpus(part, 0, part->gpus.count);
+	runner_set("SLURM_STEP_GPUS", getenv("CLUSTERD_RESOURCE_GPU") != NULL ? getenv("CUDA_VISIBLE_DEVICES") : NULL);
+	runner_check_tmpdir();
+}
+
+/* At the leader's end, a part on another node ends its session, and so kills its tasks. */
+static _Noreturn void become_part(const struct step *step, const struct step_part *part, const int *streams)
+{
+	if (!step->shares_terminal)
+		setpgid(0, 0);
+	prctl(PR_SET_PDEATHSIG, part->task.allocation != 0 ? SIGTERM : STEP_KILL_SIGNAL);
+	for (int i = STDERR_FILENO; i >= 0; i--)
+		dup2(streams[i], i);
+	closefrom(STDERR_FILENO + 1);
+	_exit(step_run_part(step, part));
+}
+
+static _Noreturn void become_task(const struct step *step, size_t child, const int *streams)
 {
 	size_t gpus = step->resources.gpus_per_task;
 	sigset_t none;
@@ -215,11 +200,10 @@ static _Noreturn void become_task(const struct step *step, size_t rank, const in
 	prctl(PR_SET_PDEATHSIG, SIGKILL); /* The step's locks end with srun, so its tasks must not outlive it. */
 	for (int i = STDERR_FILENO; i >= 0; i--)
 		dup2(streams[i], i);
-	runner_set("SLURM_PROCID SLURM_LOCALID", DECIMAL(rank));
+	runner_set("SLURM_PROCID", DECIMAL(step->own->first_rank + child));
+	runner_set("SLURM_LOCALID", DECIMAL(child));
 	runner_set("SLURM_TASK_PID", DECIMAL(getpid()));
-	if (gpus != 0)
-		runner_set("CUDA_VISIBLE_DEVICES",
-		           list_join((struct slurm_list){step->gpus.all + rank * gpus, gpus}, ","));
+	describe_gpus(step->own, child * gpus, gpus);
 	signal(SIGPIPE, SIG_DFL);
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);
@@ -232,59 +216,92 @@ static _Noreturn void become_task(const struct step *step, size_t rank, const in
 	_exit(failure);
 }
 
-static void signal_tasks(const struct step *step, int number)
+static void signal_children(const struct step *step, int number)
 {
-	for (size_t rank = 0; rank < step->resources.tasks; rank++) {
-		if (step->tasks[rank] > 0 && (step->shares_terminal || kill(-step->tasks[rank], number) != 0))
-			kill(step->tasks[rank], number);
+	for (size_t i = 0; i < step->count; i++) {
+		pid_t pid = step->children[i];
+		int for_part = number == SIGKILL ? STEP_KILL_SIGNAL : number;
+		if (pid <= 0)
+			continue;
+		if (step->own == NULL && step->parts[i].task.allocation != 0)
+			step_signal_part(&step->parts[i], for_part);
+		else if (step->own == NULL)
+			kill(pid, for_part);
+		else if (step->shares_terminal || kill(-pid, number) != 0)
+			kill(pid, number);
 	}
 }
 
-static void collect_tasks(struct step *step)
+/* A part ends by a signal only if it is lost, and the other parts would then wait for it in vain. */
+static void collect_children(struct step *step)
 {
 	const char *kills = slurm_option(step->arguments, "kill-on-bad-exit");
 	int status;
-	for (size_t rank = 0; rank < step->resources.tasks; rank++) {
-		if (step->tasks[rank] <= 0 || waitpid(step->tasks[rank], &status, WNOHANG) <= 0)
+	for (size_t i = 0; i < step->count; i++) {
+		if (step->children[i] <= 0 || waitpid(step->children[i], &status, WNOHANG) <= 0)
 			continue;
 		if (!step->shares_terminal)
-			kill(-step->tasks[rank], SIGKILL); /* As in Slurm, a task's processes end with it. */
-		step->tasks[rank] = 0;
+			kill(-step->children[i], SIGKILL); /* As in Slurm, a task's processes end with it. */
+		step->children[i] = 0;
 		step->running--;
 		int code = WIFSIGNALED(status) ? EXIT_SIGNAL + WTERMSIG(status) : WEXITSTATUS(status);
 		step->code = code > step->code ? code : step->code;
-		if (code != 0)
-			slurm_error("%s: task %zu: %s", getenv("CLUSTERD_NODE"), rank,
+		if (code != 0 && step->own != NULL)
+			slurm_error("%s: task %s: %s", getenv("CLUSTERD_NODE"), DECIMAL(step->own->first_rank + i),
 			            WIFSIGNALED(status) ? strsignal(WTERMSIG(status))
 			                                : slurm_text("Exited with exit code %d", code));
-		if (code != 0 && kills != NULL && strcmp(kills, "0") != 0)
-			signal_tasks(step, SIGKILL);
-	}
-}
-
-/* A terminal signals the tasks itself. A step's own time limit gives SIGTERM, and SIGKILL after the grace period. */
-static void await_tasks(struct step *step, const sigset_t *signals, uint64_t minutes)
-{
-	int limit_signal = SIGTERM;
-	alarm((unsigned)minutes * 60);
-	for (siginfo_t info; step->running > 0; collect_tasks(step)) {
-		int number = sigwaitinfo(signals, &info);
-		if (number == SIGALRM && info.si_code == SI_KERNEL) {
-			slurm_error("*** STEP %s.%s CANCELLED DUE TO TIME LIMIT ***", getenv("SLURM_JOB_ID"), step->id);
-			signal_tasks(step, limit_signal);
-			step->code = EXIT_SIGNAL + SIGTERM;
-			limit_signal = SIGKILL;
-			alarm(KILL_WAIT_SECONDS);
-		} else if (number > 0 && number != SIGCHLD && !(step->shares_terminal && info.si_code == SI_KERNEL)) {
-			signal_tasks(step, number);
+		bool is_fatal = (kills != NULL && strcmp(kills, "0") != 0) ||
+		                (step->own == NULL && WIFSIGNALED(status));
+		if (code != 0 && is_fatal && !step->is_killed) {
+			step->is_killed = true;
+			signal_children(step, SIGKILL);
 		}
 	}
 }
 
-static int run_tasks(struct step *step, uint64_t minutes)
+/* A terminal signals the tasks itself. A step's own time limit gives SIGTERM, and SIGKILL after the grace period. */
+static void await_children(struct step *step, const sigset_t *signals, uint64_t minutes)
 {
-	static const int handled[] = {SIGCHLD, SIGALRM, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};
-	size_t count = step->resources.tasks;
+	int limit_signal = SIGTERM;
+	alarm((unsigned)minutes * 60);
+	for (siginfo_t info; step->running > 0; collect_children(step)) {
+		int number = sigwaitinfo(signals, &info);
+		if (number == SIGALRM && info.si_code == SI_KERNEL) {
+			slurm_error("*** STEP %s.%s CANCELLED DUE TO TIME LIMIT ***", getenv("SLURM_JOB_ID"), step->id);
+			signal_children(step, limit_signal);
+			step->code = EXIT_SIGNAL + SIGTERM;
+			limit_signal = SIGKILL;
+			alarm(KILL_WAIT_SECONDS);
+		} else if (number == STEP_KILL_SIGNAL) {
+			signal_children(step, SIGKILL);
+		} else if (number == PERSONAL_MEMORY_SIGNAL) {
+			runner_tell_of_memory();
+		} else if (number > 0 && number != SIGCHLD && !(step->shares_terminal && info.si_code == SI_KERNEL)) {
+			signal_children(step, number);
+		}
+	}
+}
+
+static void start_children(struct step *step, const int *streams)
+{
+	for (; step->code == 0 && step->running < step->count; step->running += step->code == 0) {
+		size_t i = step->running;
+		if ((step->children[i] = fork()) == 0 && step->own != NULL)
+			become_task(step, i, streams + 3 * i);
+		if (step->children[i] == 0)
+			become_part(step, &step->parts[i], streams + 3 * i);
+		if (step->children[i] < 0) {
+			step->code = slurm_error("cannot start a task: %s", strerror(errno));
+			signal_children(step, SIGKILL);
+		}
+	}
+}
+
+static int run_children(struct step *step, uint64_t minutes)
+{
+	static const int handled[] = {SIGCHLD, SIGALRM, SIGHUP,  SIGINT,           SIGQUIT,
+	                              SIGTERM, SIGUSR1, SIGUSR2, STEP_KILL_SIGNAL, PERSONAL_MEMORY_SIGNAL};
+	size_t count = step->count = step->own != NULL ? step->own->tasks : step->part_count;
 	int *inputs = arena_alloc(&slurm_arena, count * sizeof *inputs),
 	    *streams = arena_alloc(&slurm_arena, 3 * count * sizeof *streams);
 	sigset_t signals;
@@ -294,26 +311,19 @@ static int run_tasks(struct step *step, uint64_t minutes)
 	sigprocmask(SIG_BLOCK, &signals, NULL);
 	signal(SIGCHLD, SIG_DFL);
 	signal(SIGPIPE, SIG_IGN);
-	bool broadcasts = count > 1 && slurm_option(step->arguments, "input") == NULL &&
+	bool broadcasts = count > 1 && own_pattern(step, "input") == NULL &&
 	                  slurm_option(step->arguments, "pty") == NULL;
 	pid_t broadcast = broadcasts ? start_broadcast(count, inputs) : 0;
 	if (broadcast < 0)
 		return slurm_error("cannot pass on standard input: %s", strerror(errno));
 	step->code = open_streams(step, inputs, streams) ? 0 : EXIT_FAILED;
-	step->tasks = arena_alloc(&slurm_arena, count * sizeof *step->tasks);
-	for (; step->code == 0 && step->running < count; step->running += step->code == 0) {
-		if ((step->tasks[step->running] = fork()) == 0)
-			become_task(step, step->running, streams + 3 * step->running);
-		if (step->tasks[step->running] < 0) {
-			step->code = slurm_error("cannot start a task: %s", strerror(errno));
-			signal_tasks(step, SIGKILL);
-		}
-	}
+	step->children = arena_alloc(&slurm_arena, count * sizeof *step->children);
+	start_children(step, streams);
 	for (size_t i = 0; i < 3 * count; i++) {
 		if (streams[i] > STDERR_FILENO)
 			close(streams[i]);
 	}
-	await_tasks(step, &signals, minutes);
+	await_children(step, &signals, minutes);
 	if (broadcast > 0)
 		kill(broadcast, SIGKILL);
 	while (wait(NULL) > 0) /* The labellers write the last lines. */
@@ -323,25 +333,20 @@ static int run_tasks(struct step *step, uint64_t minutes)
 
 int step_run(const struct slurm_arguments *arguments)
 {
-	struct step step = {.arguments = arguments, .shares_terminal = isatty(STDIN_FILENO) != 0};
-	const char *directory = slurm_option(arguments, "chdir"), *per_task = getenv("SLURM_GPUS_PER_TASK");
-	uint64_t tasks;
-	int code = slurm_resources_read(
-		arguments,
-		slurm_read_number(runner_variable("SLURM_NTASKS", ""), 1000000, &tasks) && tasks > 0 ? tasks : 1,
-		&step.resources);
-	if (code == 0 && step.resources.gpus == 0 && per_task != NULL) { /* The step inherits this option of its job. */
-		step.resources.gpus_per_task = strtoull(
-			strchr(per_task, ':') != NULL ? strchr(per_task, ':') + 1 : per_task, NULL, 10);
-		step.resources.gpus = step.resources.tasks * step.resources.gpus_per_task;
-	}
-	if (code == 0 && directory != NULL && (chdir(directory) != 0 || unsetenv("PWD") != 0))
+	struct step step = {.arguments = arguments,
+	                    .follows = getenv(VARIABLE_PART) != NULL,
+	                    .shares_terminal = isatty(STDIN_FILENO) != 0};
+	const char *directory = step.follows ? NULL : slurm_option(arguments, "chdir");
+	if (directory != NULL && (chdir(directory) != 0 || unsetenv("PWD") != 0))
 		return slurm_error("cannot enter the directory %s: %s", directory, strerror(errno));
-	code = code != 0 ? code : take_resources(&step);
+	int code = step.follows ? step_follow(&step) : step_plan(&step);
 	if (code != 0)
 		return code;
-	describe_step(&step);
+	if (!step.follows)
+		describe_step(&step);
+	if (step.own != NULL)
+		describe_part(step.own);
 	/* The node enforces a limit that is not shorter than the job's, and then reports TIMEOUT. */
 	uint64_t limit = strtoull(runner_variable("CLUSTERD_TIMEOUT_MS", "0"), NULL, 10) / 60000;
-	return run_tasks(&step, limit == 0 || step.resources.minutes < limit ? step.resources.minutes : 0);
+	return run_children(&step, limit == 0 || step.resources.minutes < limit ? step.resources.minutes : 0);
 }

@@ -12,6 +12,7 @@
 
 #define DIGITS "0123456789"
 #define HOSTS_MAX 65536
+#define WIDTH_MAX 9 /* The node takes one digit as the width of a field. */
 
 /* Reads at most nine digits, so that no product of the callers overflows. */
 static bool take_number(const char **at, uint64_t *ret_number)
@@ -101,6 +102,21 @@ bool slurm_read_hosts(const char *text, struct slurm_list *ret_hosts)
 	return true;
 }
 
+uint64_t slurm_share(uint64_t total, uint64_t nodes, uint64_t position)
+{
+	return total / nodes + (position < total % nodes);
+}
+
+const char *slurm_shares_text(uint64_t total, uint64_t nodes)
+{
+	const uint64_t runs[] = {total % nodes, nodes - total % nodes};
+	struct slurm_list texts = {0};
+	for (uint64_t i = runs[0] == 0; i < 2; i++)
+		list_add(&texts, slurm_text("%" PRIu64 "%s", total / nodes + 1 - i,
+		                            runs[i] > 1 ? slurm_text("(x%" PRIu64 ")", runs[i]) : ""));
+	return list_join(texts, ",");
+}
+
 static bool read_offset(const char *text, msec *ret_time)
 {
 	static const char *const units[] = {"seconds", "minutes", "hours", "days", "weeks"};
@@ -142,10 +158,31 @@ bool slurm_read_date(const char *text, msec *ret_time)
 	return false;
 }
 
+/* A time of day that has passed means tomorrow. */
+bool slurm_read_begin(const char *text, msec *ret_time)
+{
+	static const char *const names[][2] = {
+		{"midnight", "0:00"}, {"noon", "12:00"}, {"fika", "15:00"}, {"teatime", "16:00"}};
+	bool is_tomorrow = strcasecmp(text, "tomorrow") == 0;
+	for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+		text = strcasecmp(text, names[i][0]) == 0 ? names[i][1] : text;
+	if (!slurm_read_date(is_tomorrow ? "today" : text, ret_time))
+		return false;
+	if (is_tomorrow ||
+	    (strchr(text, ':') != NULL && text[strspn(text, DIGITS ":")] == '\0' && *ret_time < wall_ms())) {
+		struct tm date;
+		localtime_r(&(time_t){*ret_time / 1000}, &date);
+		date.tm_mday++;
+		date.tm_isdst = -1;
+		*ret_time = (msec)mktime(&date) * 1000;
+	}
+	return true;
+}
+
 static const char *field_of(char letter, const struct file_fields *fields)
 {
-	const char *values[] = {fields->job,  fields->job, fields->array_job, fields->array_task, fields->step,
-	                        fields->rank, "0",         fields->node,      fields->user,       fields->name};
+	const char *values[] = {fields->job,  fields->job,      fields->array_job, fields->array_task, fields->step,
+	                        fields->rank, fields->position, fields->node,      fields->user,       fields->name};
 	static const char letters[] = "jJAastnNux";
 	const char *found = letter != '\0' ? strchr(letters, letter) : NULL;
 	if (letter == 'J' && strcmp(fields->step, "batch") != 0)
@@ -168,7 +205,8 @@ const char *slurm_file_name(const char *pattern, const struct file_fields *field
 			continue;
 		}
 		bool is_padded = digits > 0 && strchr("Nux", at[1 + digits]) == NULL;
-		size_t width = !is_padded ? 0 : digits > 1 ? 9 : (size_t)(at[1] - '0');
+		size_t width = is_padded ? strtoul(at + 1, NULL, 10) : 0;
+		width = width < WIDTH_MAX ? width : WIDTH_MAX;
 		if (fields->for_node && value[0] == '%') {
 			buffer_format(&name, "%%%.0zu%s", width, value + 1);
 		} else {

@@ -411,6 +411,13 @@ static int fail_as_lost(struct machine *machine, const struct allocation *ended,
 	return code;
 }
 
+/* Once the first task of a personal group has completed, the others count as completed, however they end. */
+static bool first_task_has_completed(const struct job *job)
+{
+	return job_is_personal_group(job) && job->state != JOB_STOPPING && job->next_task == job->count &&
+	       task_allocation(job, 0) == NULL && task_waiting(job, 0) == NULL;
+}
+
 static int task_ended(struct machine *machine, struct allocation *ended, const char *node,
                       const Log__AllocationChange *change)
 {
@@ -418,6 +425,12 @@ static int task_ended(struct machine *machine, struct allocation *ended, const c
 	step_job_task_ended(ended, change);
 	if (job->state == JOB_STOPPING)
 		return 0;
+	if ((ended->task != 0 || ended->phase == ALLOCATION_COMPLETED) && first_task_has_completed(job)) {
+		for (struct allocation *other = job->allocations; other != NULL; other = other->by_task.next)
+			allocation_stop(machine, other);
+		job->completed++;
+		return 0;
+	}
 	if (allocation_is_steered(machine, ended, STOPPED_ALONE) && ended->phase != ALLOCATION_COMPLETED)
 		return job_note_stopped_task(machine, job, ended->task);
 	bool declined = machine->version >= FEATURE_CONTAINERS ? change->declined
@@ -458,6 +471,8 @@ static enum allocation_phase phase_of_end(const struct allocation *allocation, c
 {
 	if (change->event == ALLOCATION_EVENT_LOST)
 		return ALLOCATION_LOST;
+	if (first_task_has_completed(allocation->job))
+		return ALLOCATION_COMPLETED;
 	bool anew = allocation->stopping && allocation->definition->job->group;
 	if (job_kind(allocation->job) == JOB_BATCH && change->exit_code == 0 && !anew)
 		return ALLOCATION_COMPLETED;
@@ -509,8 +524,11 @@ static int allocation_ends(struct machine *machine, struct allocation *allocatio
 	bool is_requeued = allocation_is_steered(machine, allocation, STOPPED_TO_REQUEUE);
 	if (is_requeued && allocation->phase == ALLOCATION_COMPLETED) /* A program may exit with 0 once it has asked for that. */
 		allocation->phase = ALLOCATION_STOPPED;
-	if (allocation->phase == ALLOCATION_STOPPED && job_kind(job) == JOB_BATCH && !allocation->definition->job->requeue &&
-	    job->state != JOB_STOPPING && !allocation_is_steered(machine, allocation, STOPPED_ALONE))
+	/* No task of a group starts before all are placed, so a part of a group may always return to the queue. */
+	bool is_part = job->definition->job->group && (job->waiting != NULL || job->next_task < job->count);
+	if (allocation->phase == ALLOCATION_STOPPED && job_kind(job) == JOB_BATCH &&
+	    !allocation->definition->job->requeue && !is_part && job->state != JOB_STOPPING &&
+	    !allocation_is_steered(machine, allocation, STOPPED_ALONE))
 		allocation->phase = ALLOCATION_FAILED; /* It was preempted or drained. */
 	if (asks_for_replacement(machine, allocation, change)) {
 		allocation->phase = ALLOCATION_STOPPED;
@@ -609,6 +627,8 @@ static int apply_change(struct machine *machine, const Log__AllocationChange *ch
 			allocation->started_ms = machine->now;
 			if (!allocation->job->definition->job->group)
 				job_begins(machine, allocation->job);
+			else if (job_is_personal(allocation->job))
+				note_registered(machine, allocation);
 		}
 		break;
 	case ALLOCATION_EVENT_CHECKED:

@@ -99,6 +99,8 @@ static int check_retry(struct machine *machine, const struct definition *definit
 		why = "it is not a batch job; use `clusterctl job start`";
 	else if (job_find(machine, last->id) != NULL)
 		why = "it is still active";
+	else if (settings->group && settings->owner.size != 0)
+		why = "the tasks of a group run only together; submit it again";
 	else if (settings->group)
 		why = "the tasks of a group run only together; use `clusterctl job start`";
 	else if (last->parent != 0 && (periodic == NULL || periodic->state == JOB_STOPPING))
@@ -220,13 +222,16 @@ static int follow_retries(struct machine *machine, const struct job_settings *se
 	bool differs = false;
 	int code = 0;
 	buffer_append_string(&text, "job old { after = {");
-	for (enum job_outcome outcome = AFTER_SUCCESS; outcome <= AFTER_END; outcome++) {
+	enum job_outcome last = AFTER_END;
+	for (uint32_t i = 0; i < settings->after_count; i++)
+		last = settings->after[i].outcome > last ? settings->after[i].outcome : last;
+	for (enum job_outcome outcome = AFTER_SUCCESS; outcome <= last; outcome++) {
 		buffer_format(&text, "%s%s: [", outcome != AFTER_SUCCESS ? "], " : "", job_outcome_names[outcome]);
 		for (uint32_t i = 0, listed = 0; i < settings->after_count; i++) {
 			uint64_t id = settings->after[i].job, next = 0;
 			if (settings->after[i].outcome != outcome)
 				continue;
-			while (outcome == AFTER_SUCCESS && code == 0 &&
+			while ((outcome == AFTER_SUCCESS || outcome == AFTER_EACH) && code == 0 &&
 			       (code = catalog_job_retried_by(machine->catalog, id, &next)) == 0 && next > id)
 				id = next;
 			differs |= id != settings->after[i].job;

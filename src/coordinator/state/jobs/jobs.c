@@ -90,6 +90,7 @@ int job_create(struct machine *machine, const struct definition *definition, con
 {
 	const struct job_settings *settings = definition->job;
 	struct job *job = job_add(machine, machine->next_job++, definition, origin->parent, JOB_PENDING);
+	machine->next_job += settings->task_ids ? settings->count : 0; /* See personal_task_id. */
 	job->args = origin->args.size != 0 ? text_create(origin->args) : NULL;
 	job->started_by = find_starter(machine, origin);
 	job->call.of = origin->call;

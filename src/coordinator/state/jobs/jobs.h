@@ -282,6 +282,12 @@ static inline bool job_is_personal(const struct job *job)
 	return job->definition->job->owner.size != 0;
 }
 
+/* The tasks of such a group need not register. Its first task has the output and the client, and the group ends with it. */
+static inline bool job_is_personal_group(const struct job *job)
+{
+	return job_is_personal(job) && job->definition->job->group;
+}
+
 /* The attempt of its job's call that an allocation runs. For a step with resources, each allocation is another one. */
 static inline uint64_t allocation_call_attempt(const struct allocation *allocation)
 {
