@@ -427,7 +427,7 @@ static void start_command(struct supervisor *supervisor)
 		close(launch.cgroup_entrance);
 	if (failure == 0) {
 		command_processes_init(&supervisor->processes, pid, pid, pid);
-		if (order->is_batch && !isolation_enters_sandbox(launch.isolation))
+		if (order->is_batch && (launch.isolation == NULL || !launch.isolation->sandbox)) /* or else its init does that */
 			command_processes_await(&supervisor->processes, AWAITS_READERS);
 		if (awaits_writers)
 			command_processes_await_writers(&supervisor->processes, launch.directory,

@@ -23,11 +23,11 @@ job_file other 'job other { resources = {license: 1}
   exec = ["sh", "-c", "test $CLUSTERD_RESOURCE_LICENSE${CUDA_VISIBLE_DEVICES-unset} = x"] }'
 of a job wait "$(run_job a other)" >/dev/null || fail "a task without GPUs has the wrong variables"
 cat >"$work/steps.flow" <<'END'
-process Plain() -> Text { exec = ["sh", "-c", "echo x${CUDA_VISIBLE_DEVICES-unset}"] }
-process Own() -> Text { exec = ["sh", "-c", "echo $CUDA_VISIBLE_DEVICES"] env = {CUDA_VISIBLE_DEVICES: "1"} }
+process Plain() -> Text { stdout = text exec = ["sh", "-c", "echo x$(printenv CUDA_VISIBLE_DEVICES || echo unset)"] }
+process Own() -> Text { stdout = text exec = ["sh", "-c", "echo $CUDA_VISIBLE_DEVICES"] env = {CUDA_VISIBLE_DEVICES: "1"} }
 workflow Gpus() -> [Text] { [Plain(), Own()] }
 END
-same "a step sees no GPU, unless it sets the variable" "$(of a run "$work/steps.flow" 2>/dev/null | tr -d ' \n')" '["x","1"]'
+same "a step sees no GPU, unless it sets the variable" "$(of a run "$work/steps.flow" 2>"$work/run.log" | tr -d ' \n')" '["x","1"]'
 
 job_file boxed 'job boxed { gpus = 1 sandbox = true exec = ["true"] }'
 has "a sandbox needs all GPUs" "$(of a job check "$work/jobs/boxed.flow" 2>&1)" "for every other GPU of the node"

@@ -47,7 +47,8 @@ const struct slurm_option slurm_options[] = {
 	WHOLE("signal", 0, "[B:]SIGNAL[@SECONDS]", JOB, "a signal before the time limit, for the steps or, with `B:`, the script",
 	     .variable = "SIGNAL"),
 	TAKE("array", 'a', "LIST[%N]", SBATCH, "the indexes of an array, and how many tasks run at a time", .variable = "ARRAY_INX"),
-	WHOLE("dependency", 'd', "LIST", JOB, "`afterok`, `afternotok`, `afterany` and `aftercorr` with the ids of whole jobs, and `singleton`"),
+	WHOLE("dependency", 'd', "LIST", JOB, "`afterok`, `afternotok`, `afterany` and `aftercorr` with the ids of whole jobs, "
+	      "and `singleton`"),
 	WHOLE("hold", 'H', NULL, JOB, "the job waits for `scontrol release`"),
 	WHOLE("partition", 'p', "LIST", JOB, "a tag that the node must have; of several, the first with a node that fits",
 	     .variable = "PARTITION"),
