@@ -4,6 +4,7 @@
  * of the first node has the bytes of all nodes, because the script runs there. */
 #include "step.h"
 
+#include <assert.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <poll.h>
@@ -184,6 +185,7 @@ int step_follow(struct step *step)
 {
 	struct step_part *part = arena_alloc(&slurm_arena, sizeof *part);
 	char *rest = getenv(VARIABLE_PART);
+	assert(rest != NULL);
 	part->position = strtoull(rest, &rest, 10);
 	part->first_rank = strtoull(rest, &rest, 10);
 	part->tasks = strtoull(rest, &rest, 10);
