@@ -233,6 +233,12 @@ static void host_call_start(void *context, struct call_id call, const struct def
 	mem_free(failure);
 }
 
+static void host_compare_paths(void *context, struct call_id call, const struct definition *process, struct text *value)
+{
+	executor_compare_paths(((struct host *)context)->executor, (struct executor_key){call.instance, call.ref, call.attempt},
+	                       process, value);
+}
+
 static void host_call_abandon(void *context, struct call_id call)
 {
 	struct host *host = context;
@@ -507,6 +513,7 @@ const struct node_host host_wishes = {
 	.calls.expedite = host_call_expedite,
 	.calls.keep_failed = host_call_keep_failed,
 	.calls.drop_secret = host_drop_secret,
+	.calls.compare_paths = host_compare_paths,
 	.calls.replicate = host_replicate,
 	.calls.file_backlog = host_file_backlog,
 	.calls.hand_over_files = host_hand_over_files,

@@ -153,7 +153,13 @@ static void call_stopped(void *context, struct executor_key key)
 	node_call_stopped(((struct host *)context)->node, call_of(key));
 }
 
-const struct executor_handler host_executor_handler = {call_finished, call_heartbeat, call_fetch, call_renew, call_stopped};
+static void paths_compared(void *context, struct executor_key key, bool is_unchanged)
+{
+	node_paths_compared(((struct host *)context)->node, (struct call_id){key.instance, key.ref, key.attempt}, is_unchanged);
+}
+
+const struct executor_handler host_executor_handler = {call_finished, call_heartbeat, call_fetch, call_renew, call_stopped,
+                                                       paths_compared};
 
 /* The node only notes it: it may have asked for it just now. */
 static void task_report(void *context, const Clusterd__Wire__TaskReport *report, struct slice output)

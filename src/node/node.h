@@ -196,6 +196,10 @@ struct node_host {
 		void (*keep_failed)(void *context, struct call_id call);
 		/* End the pool programs that have the value of this secret, once they are idle. May be NULL. */
 		void (*drop_secret)(void *context, struct slice name);
+		/* Compares the Paths of a result with the disk, and later calls node_paths_compared. If this is NULL, such
+		 * a result is not reused. */
+		void (*compare_paths)(void *context, struct call_id call, const struct definition *process,
+		                      struct text *value);
 		/* Copy the files, which `source` probably has, to a majority of the voters; then node_files_replicated. One with
 		 * FILE_SIZE_UNKNOWN is left out if no node has it. NULL: no files. */
 		void (*replicate)(void *context, uint64_t token, const struct file_ids *files, uint64_t source,
@@ -447,6 +451,7 @@ void node_call_requeue(struct node *node, struct call_id call, uint32_t pool_cal
 void node_call_heartbeat(struct node *node, struct call_id call);
 /* The cluster's lineage (catalog/tables/lineage.h), which comes with each call. */
 const char *node_lineage(struct node *node);
+void node_paths_compared(struct node *node, struct call_id call, bool is_unchanged);
 void node_files_replicated(struct node *node, uint64_t token, const struct error *failure); /* NULL: all are */
 /* On the leader, brings the table stored_file up to date. `kept` is how long the host keeps an unused file. */
 void node_files_reviewed(struct node *node, const struct file_inventory *inventory, msec kept);

@@ -41,7 +41,7 @@ static bool is_output(const char *file, const char *directory, struct slice outp
 	for (size_t at = 0; at < outputs.size; at += strlen(outputs.data + at) + 1) {
 		const char *entry = outputs.data + at;
 		if (entry[0] == OPEN_OUTPUTS_PATH) {
-			snprintf(path, sizeof path, "%s/%s", directory, entry + 1);
+			snprintf(path, sizeof path, "%s/%s", entry[1] == '/' ? "" : directory, entry + 1);
 			if (below(path, file) != NULL)
 				return true;
 		} else if (relative != NULL && matches_pattern(entry, relative)) {
@@ -167,7 +167,7 @@ uint64_t open_outputs_stamp(const char *directory, struct slice outputs)
 	uint64_t stamp = 0;
 	for (const char *entry = outputs.data; entry < outputs.data + outputs.size; entry += strlen(entry) + 1) {
 		bool is_path = entry[0] == OPEN_OUTPUTS_PATH;
-		snprintf(root, sizeof root, "%s/%s", directory, is_path ? entry + 1 : ".");
+		snprintf(root, sizeof root, "%s/%s", entry[1] == '/' ? "" : directory, is_path ? entry + 1 : ".");
 		int options = FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR;
 		FTS *walk = entry[1] != '\0' ? fts_open((char *const[]){root, NULL}, options, NULL) : NULL;
 		for (const FTSENT *file; walk != NULL && (file = fts_read(walk)) != NULL;) {

@@ -1,7 +1,7 @@
 /* Finds out whether a process has an output of a step open for writing, and whether an output has changed.
  *
- * A list of outputs is a sequence of entries. Each has one of the letters below, a relative path or pattern, and a NUL.
- * The list is this plain because the init of a sandbox reads it too. */
+ * A list of outputs is a sequence of entries. Each has one of the letters below, a path or pattern, and a NUL. Only the
+ * path of a Path is absolute. The list is this plain because the init of a sandbox reads it too. */
 #ifndef CLUSTERD_PROCESS_OPEN_OUTPUTS_H
 #define CLUSTERD_PROCESS_OPEN_OUTPUTS_H
 

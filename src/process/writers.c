@@ -162,7 +162,8 @@ static void note_writer(struct writers *writers, const struct processes *below, 
 static bool choose_awaited(struct writers *writers, const struct processes *below)
 {
 	bool awaits_group = open_outputs_has(writers->outputs, OPEN_OUTPUTS_GROUP);
-	bool found = awaits_group && kill(-writers->group, 0) == 0;
+	/* If the caller is in that group, only the list shows whether the group has other members. */
+	bool found = awaits_group && writers->group != getpgrp() && kill(-writers->group, 0) == 0;
 	writers->awaits_stdout = false;
 	for (const struct process *process = below->all; process < below->all + below->count; process++) {
 		struct leftover *leftover = find(writers, process->pid);

@@ -29,6 +29,9 @@
 #define ANY_RUNNING_STEP \
 	"SELECT 1 FROM pi_call WHERE instance = CAST(?1 AS INTEGER) AND kind = 'process' AND state = 'running'" \
 	" AND started_ms IS NOT NULL LIMIT 1"
+/* This has a row unless the instance ?1 has finished. The row says whether one of its steps is running. */
+#define UNFINISHED_INSTANCE_IS_BUSY \
+	"SELECT EXISTS (" ANY_RUNNING_STEP ") FROM pi_instance WHERE id = CAST(?1 AS INTEGER) AND finished_ms IS NULL"
 
 /* This finds the newest earlier instance of the same workflow as the instance ?1 that is still running, and that
  * the same token has started. */

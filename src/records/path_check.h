@@ -2,7 +2,8 @@
  *
  *	PATH_CHECK_PROGRAM CHECK… --
  *
- * Each check is one word whose first character says its kind, and they come in the order of the kinds below. */
+ * Each check is one word whose first character says its kind, and they come in the order of the kinds below.
+ * Without a command, the program only compares the inputs. */
 #ifndef CLUSTERD_RECORDS_PATH_CHECK_H
 #define CLUSTERD_RECORDS_PATH_CHECK_H
 
@@ -13,6 +14,7 @@ enum path_check_kind {
 	PATH_CHECK_OUTPUT = 'o',   /* The path of a Path that the step returns follows. */
 	PATH_CHECK_OPTIONAL = 'p', /* The same, but the path may be missing. */
 	PATH_CHECK_WORD = 'w',     /* A word of the command follows, which may be a path. */
+	PATH_CHECK_WATCHED = 'l',  /* An entry of the step's list of outputs follows (process/open_outputs.h). */
 };
 
 /* The findings are lines of this file, below the working directory. The first is PATH_REPORT_UNUSED if there are words,

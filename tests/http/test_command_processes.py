@@ -40,7 +40,8 @@ SLOW = "sh -c 'sleep 1; printf la; sleep 6; echo te'"
 KILLED = "sh -c 'exec >made; sleep 2; kill -9 $$'"
 WRITERS = {
     "left_behind": ("File", "timeout 300 sh -c '(sleep 0.8; echo late) &'; true", 'stdout = file  output = "made"'),
-    "opens_late": ("File", "timeout 300 sh -c 'sleep 1; printf la >made; sleep 6; echo te >>made' &", 'output = "made"'),
+    "opens_late": ("File", "timeout 300 sh -c 'sleep 1; printf la >made; sleep 6; echo te >>made' &",
+                   'output = "made"'),
     "inherits": ("File", f"timeout 300 {SLOW} &", 'stdout = file  output = "made"'),
     "captured": ("Text", f"setsid {SLOW} &", "stdout = text"),
     "result": ("Text", "(sleep 0.8; echo late) >made &", 'stdout = text  result = "made"'),
@@ -51,6 +52,9 @@ WRITERS = {
     "other_killed": ("File", "sh -c 'sleep 1; kill -9 $$' & echo late >made", 'output = "made"'),
     "killed": ("File", f"{KILLED} &", 'output = "made"'),
     "killed_below": ("File", f"timeout 300 {KILLED} &", 'output = "made"'),
+    "path": ("Path", "setsid sh -c 'sleep 0.8; echo late' >SHARED &", 'output = "SHARED"'),
+    "path_opens_late": ("Path", "timeout 300 sh -c 'sleep 1; echo late >SHARED' &", 'output = "SHARED"'),
+    "killed_path": ("Path", KILLED.replace("made", "SHARED") + " &", 'output = "SHARED"'),
 }
 
 
@@ -230,7 +234,9 @@ class CommandProcesses(FileTest):
             live = f"SELECT 1 FROM allocation WHERE job = {job} AND state IN ('placed', 'running')"
             return lambda: self.clusterctl("job", "stop", str(job)), lambda: not self.node.sql(live)
 
-        self.stop_all("task", start)
+        # Every process of a batch task gets the signal, whatever its group or session.
+        self.stop_all("task", start, {name: row._replace(task="ends") if row.task == "killed" else row
+                                      for name, row in TABLE.items()})
 
     def test_task(self):
         self.stop_tasks(False)
@@ -247,9 +253,13 @@ class CommandProcesses(FileTest):
             command = row.command.replace("$0/", "").replace("& wait", "& wait $!")
             _, words = self.command(name, row._replace(command=others * (name == "plain") + command), WRITER, "0.8")
             steps[name] = f'File {{ exec = {json.dumps(words)}  output = "made"'
+        shared = self.cases / self._testMethodName
+        shared.mkdir()
+        shared.chmod(0o777)
         for name, (result, script, more) in WRITERS.items():
-            steps[name] = f"{result} {{ script = {json.dumps(script)}  {more}"
-        (self.root / "steps.flow").write_text("import File" + "".join(
+            more += f'  writable = ["{shared}"]' * (result == "Path" and "sandbox" in settings)
+            steps[name] = f"{result} {{ script = {json.dumps(script)}  {more}".replace("SHARED", f"{shared}/{name}")
+        (self.root / "steps.flow").write_text("import File import Path" + "".join(
             f"\nprocess Step_{name}() -> {step}  retries = 0  {settings} }}"
             f"\nworkflow Run_{name}() -> {step.split()[0]} {{ Step_{name}() }}" for name, step in steps.items()))
         self.run_ok("process", "register", "steps.flow")
@@ -262,17 +272,20 @@ class CommandProcesses(FileTest):
                     continue
                 result = ended["result"]
                 self.assertEqual(len(result) + 1 if isinstance(result, str) else result["size"], len("late\n"))
+                if name == "path":
+                    self.assertIn("waiting for its background processes", self.run_ok("workflow", "logs", instance))
                 if name in ("plain", "beside_a_monitor"):
                     log = self.run_ok("workflow", "logs", instance)
                     self.assertRegex(log, r"waiting for its background processes: .*sh \(\d+\)")
                     self.assertRegex(log, r"killing background processes that write no output.*timeout \(\d+\)")
 
     def test_run_says_that_a_step_waits(self):
+        """The second wait lies between two of the checks for calls that cannot start, which come after 6 and 14 s."""
         marker = self.cases / "seen"
         script = f"setsid sh -c 'until [ -e {marker} ]; do sleep 0.1; done; echo 1' >out &"
         (self.root / "waits.flow").write_text(f"""
-            process Plain() -> Number {{ script = "{script}"  result = "out" }}
-            process Scheduled = Plain {{ cpu = 0.01 }}
+            process Plain() -> Number {{ script = "{script}"  result = "out"  retries = 0  timeout = {13 * SLOWNESS}s }}
+            process Scheduled = Plain {{ script = "sleep 6.5; {script}"  cpu = 0.01 }}
             workflow Main() -> Number {{ Plain() + Scheduled() }}""")
         process = self.clusterctl("run", "waits.flow", errors=subprocess.PIPE)
         with process.stderr:
@@ -280,7 +293,7 @@ class CommandProcesses(FileTest):
             marker.touch()
             self.assertEqual(process.wait(30 * SLOWNESS), 0)
         for line, name in zip(said, ("Plain", "Scheduled")):
-            self.assertRegex(line, name + r" \(call \d\): the command has exited; waiting for .*sh \(\d+\)")
+            self.assertRegex(line, name + r" \(call \d\): the command has exited; waiting for .*(sh|setsid) \(\d+\)")
 
     def test_step(self):
         self.run_steps("")

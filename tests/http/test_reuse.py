@@ -232,6 +232,27 @@ class Reuse(FileTest):
         self.assertEqual([self.ran(), self.ran("--resume")], [["Sized", "Fetch"], ["Fetch"]])
         self.assertEqual(self.run_ok("file", "get", self.result[0]["sha256"]), self.name * 3)
 
+    def test_a_step_runs_again_if_its_returned_path_has_changed(self):
+        self.write("[file]")
+        made = self.root / "returned" / "made"
+        made.parent.mkdir()
+        made.parent.chmod(0o777)
+        (self.root / "returned.flow").write_text(f"""import File import Path
+            process Make(file: File) -> Path {{ script = "cat $file >{made}"  output = "{made}"  retries = 0 }}
+            process Copy(file: File) -> File {{ script = "cat $file $file"  stdout = file  output = "o" }}
+            workflow Returned(file: File) -> Path {{ Make(Copy(file)) }}""")
+        self.command = ("run", "returned.flow", self.name, "--resume")
+        self.assertEqual([self.ran(), self.ran()], [["Copy", "Make"], []])
+        made.write_text("edited")
+        self.assertEqual((self.ran(), made.read_text()), (["Make"], self.name * 2))
+        for earlier in range(self.last() - 2, self.last()):
+            self.run_ok("workflow", "delete", earlier)
+        self.run_ok("workflow", "delete", self.last())
+        self.ran("--release-files")
+        self.delete_released()
+        made.unlink()
+        self.assertEqual((self.ran(), made.read_text()), (["Copy", "Make"], self.name * 2))
+
     def test_a_path_is_compared_and_not_copied(self):
         for number, more in enumerate(("", "cpu = 0.1")):
             self.write("[file]")

@@ -90,11 +90,14 @@ struct executor {
 	uint32_t exec_started;       /* in this turn of the loop */
 	msec exec_again;             /* the machine has refused to start one: none is before this */
 	struct complaints_rate exec_complaints;
+	TAILQ_HEAD(, path_comparison) comparisons;
 	/* pool */
 	struct pool *pools;
 	uint64_t next_id;            /* of calls, for the children */
 	struct buffer scratch;       /* a pool's key, for a look-up */
 };
+
+void path_comparisons_destroy_all(struct executor *executor);
 
 /* ---- executor.c ---- */
 

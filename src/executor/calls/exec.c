@@ -299,7 +299,7 @@ static int execute(struct exec_call *call, struct error *error)
 		                        error);
 	if (result == 0) {
 		outputs = path_checks_add(outputs, call->call.process, args, call->words, &arena);
-		options.argv = path_report_command(outputs, options.argv, &arena);
+		options.argv = path_report_command(outputs, options.outputs, options.argv, &arena);
 		options.env = secret_values_environment(call->call.secrets, options.env, &arena);
 		options.no_core_dumps = call->call.secrets != NULL;
 		options.expendable = true;

@@ -278,6 +278,7 @@ int executor_create(struct loop *loop, const struct executor_options *options, c
 	TAILQ_INIT(&executor->dying);
 	TAILQ_INIT(&executor->exec_waiting);
 	TAILQ_INIT(&executor->exec_running);
+	TAILQ_INIT(&executor->comparisons);
 	executor->turn = loop_timer_create(loop, on_turn, executor);
 	executor->wake = loop_timer_create(loop, on_wake, executor);
 	executor->wake_at = MSEC_NEVER;
@@ -295,6 +296,7 @@ void executor_destroy(struct executor *executor)
 	executor->handler.stopped = NULL;
 	exec_destroy_all(executor);
 	pool_destroy_all(executor);
+	path_comparisons_destroy_all(executor);
 	while ((call = TAILQ_FIRST(&executor->moving)) != NULL)
 		call_drop_moving(call);
 	while ((call = TAILQ_FIRST(&executor->failed)) != NULL) {

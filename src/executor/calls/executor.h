@@ -47,6 +47,8 @@ struct executor_handler {
 	void (*renew)(void *context, struct executor_key key);
 	/* Nothing runs any more of a call that was given to executor_abandon, which may call this itself. May be NULL. */
 	void (*stopped)(void *context, struct executor_key key);
+	/* This answers executor_compare_paths, and may be NULL if that is never called. */
+	void (*compared)(void *context, struct executor_key key, bool is_unchanged);
 };
 
 #define POOL_DEPTH_DEFAULT 1 /* a child answers one call before it reads the next, unless it is said to take more */
@@ -89,6 +91,9 @@ void executor_set_lineage(struct executor *executor, const char *lineage);
  * `secrets` is a bundle of wire/crypto/user_secret.h, or empty. */
 void executor_start(struct executor *executor, struct executor_key key, const struct definition *process,
                     struct text *args, enum word_form words, struct slice secrets, struct slice traceparent);
+/* Compares the Paths in a result of the process with the disk. `value` is held, and the definition must live on. */
+void executor_compare_paths(struct executor *executor, struct executor_key key, const struct definition *process,
+                            struct text *value);
 /* Instead of executor_start: the attempt fails with this message, and runs nothing. */
 void executor_refuse(struct executor *executor, struct executor_key key, const struct definition *process,
                      struct text *args, const char *message);

@@ -76,11 +76,9 @@ static void list_rule(struct slice rule, struct arena *arena, struct buffer *lis
 			list_rule(part, arena, list);
 		return;
 	}
-	if (json_member(rule, SLICE("shared"), &inner))
-		return;
 	if (json_member(rule, SLICE("pattern"), &inner))
 		kind = json_get_bool(rule, "directory") ? OPEN_OUTPUTS_DIRECTORIES : OPEN_OUTPUTS_FILES;
-	else
+	else if (!json_member(rule, SLICE("shared"), &inner))
 		inner = json_get(rule, "path");
 	buffer_format(list, "%c%s", kind, json_keep(arena, inner));
 	buffer_append_char(list, '\0');

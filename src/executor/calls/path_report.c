@@ -11,7 +11,8 @@
 
 #define REPORT_SIZE_MAX (1 << 20)
 
-const char *const *path_report_command(struct slice outputs, const char *const *argv, struct arena *arena)
+const char *const *path_report_command(struct slice outputs, struct slice watched, const char *const *argv,
+                                       struct arena *arena)
 {
 	struct slice checks = json_get(outputs, "checks");
 	size_t size = 0, count = 0;
@@ -19,10 +20,19 @@ const char *const *path_report_command(struct slice outputs, const char *const *
 		return argv;
 	while (argv[size] != NULL)
 		size++;
-	const char **words = arena_alloc(arena, (json_count(checks) + size + 3) * sizeof *words);
+	const char **words = arena_alloc(arena, (json_count(checks) + watched.size / 2 + size + 3) * sizeof *words);
 	words[count++] = PATH_CHECK_PROGRAM;
-	JSON_EACH (check, checks)
-		words[count++] = json_keep(arena, check);
+	bool returns_path = false;
+	JSON_EACH (check, checks) {
+		const char *word = words[count++] = json_keep(arena, check);
+		returns_path |= word[0] == PATH_CHECK_OUTPUT || word[0] == PATH_CHECK_OPTIONAL;
+	}
+	for (size_t at = 0; returns_path && at < watched.size; at += strlen(watched.data + at) + 1) {
+		char *word = arena_alloc(arena, strlen(watched.data + at) + 2);
+		word[0] = PATH_CHECK_WATCHED;
+		memcpy(word + 1, watched.data + at, strlen(watched.data + at) + 1);
+		words[count++] = word;
+	}
 	words[count++] = "--";
 	memcpy(words + count, argv, (size + 1) * sizeof *argv);
 	return words;

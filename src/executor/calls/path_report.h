@@ -6,8 +6,10 @@
 #include "base/arena.h"
 #include "base/buffer.h"
 
-/* `outputs` is the JSON of workflow/steps/outputs.h, and may be empty. The result is `argv` if it has no checks. */
-const char *const *path_report_command(struct slice outputs, const char *const *argv, struct arena *arena);
+/* `outputs` is the JSON of workflow/steps/outputs.h, and may be empty. The result is `argv` if it has no checks.
+ * `watched` comes from output_files_list. */
+const char *const *path_report_command(struct slice outputs, struct slice watched, const char *const *argv,
+                                       struct arena *arena);
 /* Appends the report in a step's working directory, if there is one. */
 void path_report_read(const char *directory, struct buffer *out);
 /* Whether the step had words to check, and none of them has named anything. */

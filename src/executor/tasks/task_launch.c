@@ -146,7 +146,7 @@ static int execute(struct task *task, struct error *error)
 		task_isolate(task, &how, &arena);
 		if (order->call->is_step)
 			code = task_step_describe(task, &how, &arena, error);
-		how.argv = path_report_command(to_slice(order->call->outputs), how.argv, &arena);
+		how.argv = path_report_command(to_slice(order->call->outputs), how.outputs, how.argv, &arena);
 		how.env = secret_values_environment(task->secrets, how.env, &arena);
 		if (task_is_backup(task))
 			task_backup_describe(options, order, &how, &arena);

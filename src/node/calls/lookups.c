@@ -205,6 +205,20 @@ static void check_files(struct node *node, const struct lookup *lookup, const st
 	file_ids_finish(&files);
 }
 
+static void take_hit(struct node *node, struct lookup *lookup, const struct call *call)
+{
+	struct lookups *lookups = &node->calls->lookups;
+	if (machine_version(node->machine) >= FEATURE_RELEASED_KEYS && node->host->calls.replicate != NULL)
+		lookahead_list_deleted(node->machine, call->process, &lookup->row, text_slice(lookup->hit.value),
+		                       node_time(node), &lookup->deleted);
+	/* With `cache`, a result can also serve calls that the lookahead has not seen. */
+	if (lookup->deleted.count != 0 && (call->process->settings.cache != 0 ||
+	                                   !lookahead_has_cleared(lookups->lookahead, call->owner->id, &lookup->row)))
+		set_aside(lookups, lookup, true);
+	else
+		check_files(node, lookup, call);
+}
+
 static void search(struct node *node, struct lookup *lookup)
 {
 	struct lookups *lookups = &node->calls->lookups;
@@ -228,15 +242,26 @@ static void search(struct node *node, struct lookup *lookup)
 	                                .reused_instance = row.instance,
 	                                .reused_ref = row.ref};
 	lookup->row = row;
-	if (machine_version(node->machine) >= FEATURE_RELEASED_KEYS && node->host->calls.replicate != NULL)
-		lookahead_list_deleted(node->machine, call->process, &row, text_slice(value), node_time(node),
-		                       &lookup->deleted);
-	/* With `cache`, a result can also serve calls that the lookahead has not seen. */
-	if (lookup->deleted.count != 0 &&
-	    (call->process->settings.cache != 0 || !lookahead_has_cleared(lookups->lookahead, call->owner->id, &row)))
-		set_aside(lookups, lookup, true);
+	if (!shape_has_path(call->process->result_files))
+		take_hit(node, lookup, call);
+	else if (node->host->calls.compare_paths == NULL)
+		end_lookup(node, lookup);
 	else
-		check_files(node, lookup, call);
+		node->host->calls.compare_paths(node->context,
+		                                (struct call_id){call->owner->id, call->ref, lookup->number},
+		                                call->process, value);
+}
+
+void node_paths_compared(struct node *node, struct call_id id, bool is_unchanged)
+{
+	struct lookup *lookup = find_lookup(node, id.instance, id.ref);
+	if (lookup == NULL || lookup->number != id.attempt)
+		return;
+	const struct call *call = machine_call(node->machine, id.instance, id.ref);
+	if (is_unchanged && call != NULL && call->state == CALL_READY && call->process->version == lookup->hit.attempt)
+		take_hit(node, lookup, call);
+	else
+		end_lookup(node, lookup);
 }
 
 /* --- hits whose files have been deleted --- */

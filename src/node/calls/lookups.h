@@ -3,7 +3,7 @@
  * A call is looked up when it enters its window (backlog.h), and the dispatcher holds it meanwhile, like a paused one. A
  * call with `job` has no window: the state machine leaves it ready, and begins its job when the leader admits it. A hit
  * waits until its files are on a majority of the voters, and then goes through the sequencer. A call that is still ready
- * when its look-up ends, for whatever reason, runs.
+ * when its look-up ends, for whatever reason, runs. A hit with a Path counts only if this node finds that Path unchanged.
  *
  * A hit whose files have been deleted is set aside until the instance has no other look-up. A lookahead
  * (coordinator/state/instances/lookahead.h) then decides about all such hits. One that remains in doubt waits while other steps

@@ -298,7 +298,7 @@ int main(int argc, char **argv)
 	static struct init init = {.user_watch = -1};
 	int descriptors[INIT_DESCRIPTORS];
 	sigset_t all;
-	if (argc > 2 && strcmp(argv[0], PATH_CHECK_PROGRAM) == 0)
+	if (argc > 1 && strcmp(argv[0], PATH_CHECK_PROGRAM) == 0)
 		return path_check_main(argv);
 	sigfillset(&all);
 	sigprocmask(SIG_SETMASK, &all, NULL);

@@ -3,6 +3,8 @@
  * holds up only that step. It is part of init because that program is static, and present in every sandbox. */
 #include "records/path_check.h"
 
+#include "base/memory.h"
+#include "process/command_processes.h"
 #include "process/launch.h"
 #include "process/path_stamp.h"
 #include "sandbox/init/order.h"
@@ -37,13 +39,10 @@ static void check_input(const char *check)
 	int failure = path_stamp_take(path, &stamp);
 	if (failure != 0)
 		FAIL("cannot read the Path %s: %s; it must be on a disk that this node mounts, and that the step's "
-		     "user "
-		     "and sandbox can read. If a reused step has written it, use --rerun for that process\n",
+		     "user and sandbox can read\n",
 		     stamp.place, path_stamp_describe(failure));
 	if (strlen(stamp.text) != size || memcmp(stamp.text, check, size) != 0)
-		FAIL("the Path %s has changed since its size and time were recorded; start the workflow again. If a "
-		     "reused step has written it, use --rerun for that process\n",
-		     path);
+		FAIL("the Path %s has changed since its size and time were recorded; start the workflow again\n", path);
 }
 
 /* What cannot be examined may exist. Tools also take the common prefix of some files, as /ref/mouse for /ref/mouse.1.bt2. */
@@ -82,12 +81,38 @@ static _Noreturn void run(char **command)
 	_exit(127);
 }
 
-/* Returns only if the command has succeeded, and its process group, which may still write an output, has ended. Signals go
- * to that group, so the command gets them too. */
-static void run_and_wait(char **command)
+static struct slice join_watched(char **checks)
 {
+	size_t size = 0;
+	for (char **check = checks; **check == PATH_CHECK_WATCHED; check++)
+		size += strlen(*check);
+	char *list = mem_alloc(size + 1);
+	for (char *at = list; **checks == PATH_CHECK_WATCHED; checks++)
+		at = stpcpy(at, *checks + 1) + 1;
+	return (struct slice){list, size};
+}
+
+/* This process shares its group with the command, so a signal needs passing on only if the command has left that group. */
+static void watch(struct command_processes *processes, const sigset_t *signals)
+{
+	while (command_processes_remain(processes)) {
+		int timeout = command_processes_timeout(processes);
+		const struct timespec limit = {.tv_sec = timeout / 1000, .tv_nsec = timeout % 1000 * 1000000L};
+		int number = sigtimedwait(signals, NULL, timeout >= 0 ? &limit : NULL);
+		if (number > 0 && number != SIGCHLD && number != SIGPIPE)
+			command_processes_signal(processes, number, TO_JOINED_GROUP);
+		const char *notice = command_processes_update(processes);
+		if (notice != NULL)
+			fputs(notice, stderr);
+	}
+}
+
+/* Returns only if the command has succeeded, and nothing is left that could write an output. The stamps must be taken
+ * after the wait for writers, so this process waits in the place of its parent. */
+static void run_and_wait(char **command, struct slice watched)
+{
+	struct command_processes processes;
 	sigset_t all, before;
-	int status = 0;
 	sigfillset(&all);
 	sigprocmask(SIG_SETMASK, &all, &before);
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
@@ -96,16 +121,22 @@ static void run_and_wait(char **command)
 		sigprocmask(SIG_SETMASK, &before, NULL);
 		run(command);
 	}
-	if (pid < 0 || waitpid(pid, &status, 0) < 0)
+	if (pid < 0)
 		FAIL("cannot run %s: %s\n", command[0], strerror(errno));
+	close(STDIN_FILENO);
+	command_processes_init(&processes, pid, getpgrp(), getsid(0));
+	command_processes_await_writers(&processes, ".", watched, STDOUT_FILENO);
+	sigdelset(&all, SIGIO); /* It stays blocked, for process/writers.h. */
+	watch(&processes, &all);
+	int status = processes.status;
 	if (WIFSIGNALED(status)) {
 		sigprocmask(SIG_SETMASK, &before, NULL);
 		raise(WTERMSIG(status));
 	}
 	if (status != 0)
 		_exit(WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status));
-	while (waitpid(0, NULL, 0) > 0)
-		continue;
+	if (!command_processes_kill(&processes))
+		FAIL("the command's background processes could not be killed\n");
 }
 
 static void report_output(FILE *report, const char *check)
@@ -130,13 +161,18 @@ int path_check_main(char **argv)
 	bool is_unused = **check == PATH_CHECK_WORD;
 	for (; **check == PATH_CHECK_WORD; check++)
 		is_unused = is_unused && !may_name_something(*check + 1);
+	char **watched = check;
+	while (**check == PATH_CHECK_WATCHED)
+		check++;
+	if (check[1] == NULL)
+		return 0;
 	if (outputs == words) {
 		FILE *report = is_unused ? begin_report(true) : NULL;
 		if (report != NULL)
 			fclose(report);
 		run(check + 1);
 	}
-	run_and_wait(check + 1);
+	run_and_wait(check + 1, join_watched(watched));
 	FILE *report = begin_report(is_unused);
 	for (; outputs < words; outputs++)
 		report_output(report, *outputs);

@@ -219,7 +219,8 @@ static const char *find_conflict(struct checker *checker, const struct process_s
 static void check_paths(const struct setting_context *context)
 {
 	const struct definition *process = context->definition;
-	const struct syntax_setting *pool = settings_get(context, "pool"), *printed = settings_get(context, "stdout");
+	const struct syntax_setting *pool = settings_get(context, "pool");
+	const struct process_settings *settings = &process->settings;
 	struct buffer shape = BUFFER_EMPTY;
 	for (uint32_t i = 0; pool != NULL && i < process->param_count; i++) {
 		buffer_clear(&shape);
@@ -229,13 +230,15 @@ static void check_paths(const struct setting_context *context)
 				context->checker->diagnostics, pool->key.span,
 				"a pool cannot take a Path, because it is not checked for each call; use `exec`");
 	}
-	if (printed != NULL && process->settings.stdout_form != STDOUT_JSON && process->result != NULL) {
-		buffer_clear(&shape);
+	buffer_clear(&shape);
+	if (process->result != NULL && settings->output == NULL && context->checker->diagnostics->error_count == 0)
 		file_shape_of(process->result, &shape);
-		if (shape_has_path(buffer_slice(&shape)))
-			diagnostics_error(context->checker->diagnostics, printed->key.span,
-			                  "a step cannot print a Path; name it in `output`");
-	}
+	if (shape_has_path(buffer_slice(&shape)) && (settings->job != NULL || settings->pool_count != 0))
+		diagnostics_error(context->checker->diagnostics, context->declared->syntax->name.span,
+		                  "a pool or a job cannot return a Path; use `exec` or `script`, with `output`");
+	else if (shape_has_path(buffer_slice(&shape)) && settings->exec_count != 0)
+		diagnostics_error(context->checker->diagnostics, context->declared->syntax->name.span,
+		                  "a step cannot print a Path; name it in `output`");
 	buffer_finish(&shape);
 }
 

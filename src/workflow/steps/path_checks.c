@@ -214,3 +214,23 @@ struct slice path_checks_add(struct slice outputs, const struct definition *proc
 	buffer_finish(&out);
 	return outputs;
 }
+
+const char *const *path_checks_of_result(const struct definition *process, struct slice value, struct arena *arena)
+{
+	struct buffer list = BUFFER_EMPTY;
+	struct checks checks = {.json = {.out = &list}, .arena = arena};
+	size_t count = 0;
+	json_begin_array(&checks.json, NULL);
+	path_values_map(process->result_files, value, add_input, &checks, NULL);
+	json_end_array(&checks.json);
+	const char **words = arena_alloc(arena, (json_count(buffer_slice(&list)) + 3) * sizeof *words);
+	words[count++] = PATH_CHECK_PROGRAM;
+	JSON_EACH (check, buffer_slice(&list))
+		words[count++] = json_keep(arena, check);
+	words[count++] = "--";
+	words[count] = NULL;
+	name_map_finish(&checks.known);
+	buffer_finish(&checks.text);
+	buffer_finish(&list);
+	return words;
+}

@@ -19,5 +19,7 @@ struct command_locations command_locations_find(const struct definition *process
  * the arguments that records/path_check.h describes. `process` may also be a job that no call has started. */
 struct slice path_checks_add(struct slice outputs, const struct definition *process, struct slice args,
                              enum word_form form, struct arena *arena);
+/* Returns the words that compare each Path in a result with the disk, and run no command. */
+const char *const *path_checks_of_result(const struct definition *process, struct slice value, struct arena *arena);
 
 #endif

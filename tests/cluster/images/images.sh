@@ -100,6 +100,30 @@ workflow Main() -> [Text] { [P(), Q()] }
 END
 same "a step in an image waits for its writers" "$(ctl run writer.flow 2>writer.err)" '["whole","whole"]'
 
+mkdir -m 777 disk && echo genome >disk/genome
+cat >paths.flow <<END
+import Path
+process Index(db: Path) -> Path {
+  $root  writable = ["$work/disk"]  cache = 1h  retries = 0
+  exec = ["sh", "-c", "setsid sh -c 'sleep 0.3; cat \$0' \$0 >\$0.idx &", db]  output = f"{db}.idx"
+}
+job show { $root  parameters = {db: Path}  read_only = ["$work/disk"]  exec = ["cat", db] }
+job entry { $app  parameters = {db: Path} }
+process Show(db: Path) -> Text { job = show  stdout = text  retries = 0 }
+process Entry(db: Path) -> Text { job = entry  stdout = text  retries = 0 }
+process Blind(db: Path) -> Text { $root  exec = ["cat", db]  stdout = text  retries = 0 }
+workflow Shown(db: Path) -> Text { Show(Index(db)) }
+workflow Unchecked(db: Path) -> Text { Entry(db) }
+workflow Unmounted(db: Path) -> Text { Blind(db) }
+END
+paths() { ctl run paths.flow -p "$@" 2>&1; }
+has "a step in an image returns a Path, and a job takes it" "$(paths Shown disk/genome)" '"genome"'
+has "an unchanged Path is reused" "$(paths Shown disk/genome)" "Index was reused"
+rm disk/genome.idx
+has "a deleted one is written again" "$(paths Shown disk/genome)" '"genome"'
+has "a Path must be mounted" "$(paths Unmounted disk/genome)" "cannot read the Path $work/disk/genome"
+has "an entry point cannot take one" "$(paths Unchecked disk/genome)" "cannot use the entry point"
+
 has "command needs an image" "$(task 'command = ["true"]')" '`command` needs `image`'
 has "an image needs its sandbox" "$(task "$app sandbox = false")" 'needs `sandbox = true`'
 has "a port needs a number" "$(task "$app ports = {a: {too: 80}}")" 'but no `too`'

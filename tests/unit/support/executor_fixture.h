@@ -147,7 +147,7 @@ static inline int set_up(void **state)
 
 static inline void open_executor(void)
 {
-	static const struct executor_handler handler = {note_finished, note_heartbeat, fetch, note_renewal, NULL};
+	static const struct executor_handler handler = {note_finished, note_heartbeat, fetch, note_renewal, NULL, NULL};
 	struct error error = {0};
 	if (executor_create(fixture.loop, &fixture.options, &handler, NULL, &fixture.executor, &error) != 0)
 		fail_msg("%s", error.text);

@@ -91,9 +91,9 @@ static const char *run(const char *source, const char *args)
 static void parameters_are_variables_and_never_code(void **state)
 {
 	static const char source[] = "import File  process P(s: {id: Text, in: {reads: File}}, xs: [Text], n: Number?, "
-	                             "o: {ks: [Number?]}?, j: Json)"
+				     "o: {ks: [Number?]}?, j: Json)"
 				     " -> () { script = \"\"\"printf '<%s>' \"$s_id\" \"$s_in_reads\" \"${xs[@]}\" "
-	                             "\"${n-unset}\" \"${o_ks[@]}\" \"$j\" $#; "
+				     "\"${n-unset}\" \"${o_ks[@]}\" \"$j\" $#; "
 				     "printenv s_id || true\"\"\" }";
 	(void)state;
 	assert_string_equal(run(source, "{\"s\":{\"id\":\"$(echo x)'\\\"\",\"in\":{\"reads\":" READS "}},"

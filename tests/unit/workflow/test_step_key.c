@@ -153,6 +153,9 @@ static void a_path_is_refused_where_it_cannot_be_checked(void **state)
 	static const char *const cases[][2] = {
 		{"process P(p: [Path]) -> Text { pool = [\"x\"] }", "a pool cannot take a Path"},
 		{"process P() -> Path { exec = [\"x\"] stdout = text }", "cannot print a Path"},
+		{"process P() -> Path { exec = [\"x\"] }", "cannot print a Path"},
+		{"job j { exec = [\"x\"] } process P() -> Path { job = j }", "a job cannot return a Path"},
+		{"process P() -> {p: Path} { pool = [\"x\"] }", "a job cannot return a Path"},
 		{"process P() -> Path { exec = [\"x\"] output = \"out\" }", "needs an absolute path"},
 		{"process P() -> [Path] { exec = [\"x\"] output = \"/a/*\" }", "takes no pattern"},
 	};

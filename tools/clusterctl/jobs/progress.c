@@ -105,8 +105,7 @@ static const char *why_cannot_start(struct slice call, bool is_idle)
 	return lacks_room && is_idle ? "capacity" : NULL;
 }
 
-/* A step that waits for a background process which never ends would otherwise look slow until its timeout. */
-static void tell_of_writers(struct context *context, struct screen *screen, uint64_t id, struct name_map *warned)
+static void print_writers(struct context *context, struct screen *screen, uint64_t id, struct name_map *warned)
 {
 	struct buffer key = BUFFER_EMPTY;
 	struct reply reply;
@@ -130,6 +129,19 @@ static void tell_of_writers(struct context *context, struct screen *screen, uint
 	reply_finish(&reply);
 }
 
+/* A step that waits for a background process which never ends would otherwise look slow until its timeout. Returns whether
+ * the instance is known not to have finished. */
+static bool tell_of_writers(struct context *context, struct screen *screen, uint64_t id, struct name_map *warned)
+{
+	struct slice row;
+	client_set_timeout(context->client, FIRST_CHECK_MS);
+	bool is_unfinished = try_row(context, SQL(UNFINISHED_INSTANCE_IS_BUSY, DECIMAL(id)), &row) == 0 && row.size != 0;
+	if (is_unfinished && json_number(json_at(row, 0)) != 0)
+		print_writers(context, screen, id, warned);
+	client_set_timeout(context->client, context->timeout);
+	return is_unfinished;
+}
+
 /* Such a wait must not look like a slow step. `warned` has the pairs of a reason and a process that were printed. */
 static void warn_of_waits(struct context *context, struct screen *screen, uint64_t id, struct name_map *warned)
 {
@@ -140,8 +152,6 @@ static void warn_of_waits(struct context *context, struct screen *screen, uint64
 	                      &(struct error){0});
 	struct slice running;
 	bool is_idle = code == 0 && try_row(context, SQL(ANY_RUNNING_STEP, DECIMAL(id)), &running) == 0 && running.size == 0;
-	if (code == 0 && !is_idle)
-		tell_of_writers(context, screen, id, warned);
 	client_set_timeout(context->client, context->timeout);
 	if (code != 0)
 		return;
@@ -162,17 +172,24 @@ static void warn_of_waits(struct context *context, struct screen *screen, uint64
 	reply_finish(&reply);
 }
 
+/* Each request for the end is short, so that a wait for writers shows at once. It gets more time if the instance may have
+ * finished, because its result may be slow to arrive. */
 static int wait_quietly(struct context *context, uint64_t id, msec deadline, struct name_map *warned, struct reply *ret_reply)
 {
-	for (msec interval = FIRST_CHECK_MS; deadline - client_clock(context->client) > interval + 2 * FIRST_CHECK_MS;
-	     interval = msec_earlier(2 * interval, LAST_CHECK_MS)) {
-		int code = ask_end(context, id, interval, ret_reply);
+	msec interval = FIRST_CHECK_MS, check_in = FIRST_CHECK_MS;
+	for (msec patience = FIRST_CHECK_MS; deadline - client_clock(context->client) > patience + 2 * FIRST_CHECK_MS;) {
+		int code = ask_end(context, id, patience, ret_reply);
 		if (code != ERR_TIMEOUT && code != ERR_BUSY && code != ERR_CLOSED && code != ERR_NOT_LEADER)
 			return code;
 		client_leave(context->client);
 		if (code != ERR_TIMEOUT)
 			break;
-		warn_of_waits(context, &(struct screen){0}, id, warned);
+		if ((check_in -= patience) <= 0) {
+			warn_of_waits(context, &(struct screen){0}, id, warned);
+			check_in = interval = msec_earlier(2 * interval, LAST_CHECK_MS);
+		}
+		bool is_unfinished = tell_of_writers(context, &(struct screen){0}, id, warned);
+		patience = is_unfinished ? FIRST_CHECK_MS : msec_earlier(2 * patience, LAST_CHECK_MS);
 	}
 	msec left = deadline - client_clock(context->client);
 	return ask_end(context, id, deadline == MSEC_NEVER ? MSEC_NEVER : left > 0 ? left : 1, ret_reply);
@@ -200,6 +217,7 @@ static int wait_with_progress(struct context *context, uint64_t id, msec deadlin
 		way = client_clock(context->client) - now;
 		if (serves && now >= check_at) {
 			warn_of_waits(context, &screen, id, warned);
+			tell_of_writers(context, &screen, id, warned);
 			check_at = now + FIRST_CHECK_MS;
 		}
 	}

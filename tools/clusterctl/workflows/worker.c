@@ -109,7 +109,7 @@ static void call_stopped(void *context, struct executor_key key)
 	call_finished(context, &(struct executor_result){.key = key, .failed = true, .value = SLICE("it was stopped")});
 }
 
-static const struct executor_handler handler = {call_finished, call_heartbeat, no_files, NULL, call_stopped};
+static const struct executor_handler handler = {call_finished, call_heartbeat, no_files, NULL, call_stopped, NULL};
 
 /* --- what the cluster wants ---------------------------------------------------------------------------------------- */
 

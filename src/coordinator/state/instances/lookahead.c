@@ -153,7 +153,9 @@ static void look_up(struct lookahead *lookahead, struct machine *machine, struct
 	owner.engine = lookahead->engine;
 	text_release(open->value);
 	open->value = NULL;
-	if (reuse_is_wanted(machine, &call) && reuse_key_now(machine, &call, &key))
+	/* Only the disk can tell whether a result with a Path is still valid, so its step may have to run. */
+	if (!shape_has_path(call.process->result_files) && reuse_is_wanted(machine, &call) &&
+	    reuse_key_now(machine, &call, &key))
 		reuse_search(&lookahead->search, machine, &call, &key, now, &open->source, &open->value);
 }
 
