@@ -253,6 +253,41 @@ class Reuse(FileTest):
         made.unlink()
         self.assertEqual((self.ran(), made.read_text()), (["Copy", "Make"], self.name * 2))
 
+    def test_the_files_beside_a_path_count_for_reuse(self):
+        self.write("[file]")
+        (self.root / "beside.flow").write_text("""import File import Path
+            process Beside(ref: Path) -> File { script = "cat $ref"  stdout = file  output = "o"  retries = 0 }
+            workflow Companions(ref: Path) -> File { Beside(ref) }""")
+        self.command = ("run", "beside.flow", "ref.fa", "--resume")
+        for number, (name, counts) in enumerate((("ref.fa", True), ("ref.fa.fai", True), ("ref.fa.fai", True),
+                                                 ("ref.dict", True), ("ref2.fa", False))):
+            (self.root / name).write_text("x" * number)
+            self.assertEqual(self.ran(), ["Beside"] * counts, name)
+
+    def test_a_path_that_changes_during_a_step_gives_nothing_to_reuse(self):
+        self.write("[file]")
+        shared = self.root / "during"
+        shared.mkdir()
+        shared.chmod(0o777)
+        (self.root / "during.flow").write_text("""import File import Path
+            process Add(place: Path) -> File { script = "touch $place/new"  stdout = file  output = "o" }
+            process AddTask = Add { cpu = 0.1 }
+            process Cached(place: Path) -> Text { script = "touch $place/new"  stdout = text  cache = 1h }
+            process CachedTask = Cached { cpu = 0.1 }
+            process Drop(db: Path) -> Text { script = "rm $db"  stdout = text  retries = 0 }
+            workflow ByAdd(place: Path) -> File { Add(place) }
+            workflow ByAddTask(place: Path) -> File { AddTask(place) }
+            workflow ByCached(place: Path) -> Text { Cached(place) }
+            workflow ByCachedTask(place: Path) -> Text { CachedTask(place) }
+            workflow ByDrop(db: Path) -> Text { Drop(db) }""")
+        for name in ("Add", "AddTask", "Cached", "CachedTask") * 2:
+            (shared / "new").unlink(missing_ok=True)
+            said = self.node.ctl("run", "during.flow", "-p", f"By{name}", "during", "--resume").stderr
+            self.assertTrue((shared / "new").exists(), name)
+            self.assertIn("its result will not be reused", said, name)
+        said = self.run_failing("run", "during.flow", "-p", "ByDrop", "during/new")
+        self.assertIn("has changed while the step ran", said)
+
     def test_a_path_is_compared_and_not_copied(self):
         for number, more in enumerate(("", "cpu = 0.1")):
             self.write("[file]")

@@ -87,10 +87,10 @@ static bool add_outputs(struct exec_call *call, struct buffer *scratch, struct s
 	struct buffer warnings = BUFFER_EMPTY;
 	if (scratch->size == 0)
 		buffer_append_slice(scratch, *value);
+	bool is_unused = path_report_is_unused(buffer_slice(&call->outputs), call->call.directory, &warnings);
 	bool found = output_files_find(buffer_slice(&call->outputs), call->call.directory, buffer_slice(&call->digests),
 	                               secret_values_mask(call->call.secrets), scratch, &warnings);
 	*value = buffer_slice(scratch);
-	bool is_unused = path_report_is_unused(buffer_slice(&call->outputs), call->call.directory);
 	if (warnings.size != 0 || is_unused) {
 		struct json_writer json = {.out = metadata};
 		json_begin_object(&json, NULL);

@@ -22,12 +22,12 @@ const char *const *path_report_command(struct slice outputs, struct slice watche
 		size++;
 	const char **words = arena_alloc(arena, (json_count(checks) + watched.size / 2 + size + 3) * sizeof *words);
 	words[count++] = PATH_CHECK_PROGRAM;
-	bool returns_path = false;
+	bool waits = false;
 	JSON_EACH (check, checks) {
 		const char *word = words[count++] = json_keep(arena, check);
-		returns_path |= word[0] == PATH_CHECK_OUTPUT || word[0] == PATH_CHECK_OPTIONAL;
+		waits |= word[0] == PATH_CHECK_STEADY || word[0] == PATH_CHECK_OUTPUT || word[0] == PATH_CHECK_OPTIONAL;
 	}
-	for (size_t at = 0; returns_path && at < watched.size; at += strlen(watched.data + at) + 1) {
+	for (size_t at = 0; waits && at < watched.size; at += strlen(watched.data + at) + 1) {
 		char *word = arena_alloc(arena, strlen(watched.data + at) + 2);
 		word[0] = PATH_CHECK_WATCHED;
 		memcpy(word + 1, watched.data + at, strlen(watched.data + at) + 1);
@@ -64,12 +64,14 @@ void path_report_read(const char *directory, struct buffer *out)
 	close(file);
 }
 
-bool path_report_is_unused(struct slice outputs, const char *directory)
+bool path_report_is_unused(struct slice outputs, const char *directory, struct buffer *warnings)
 {
 	struct buffer report = BUFFER_EMPTY;
 	if (json_kind(json_get(outputs, "checks")) == JSON_ARRAY)
 		path_report_read(directory, &report);
 	bool is_unused = strncmp(buffer_string(&report), PATH_REPORT_UNUSED "\n", sizeof PATH_REPORT_UNUSED) == 0;
+	if (strncmp(buffer_string(&report), PATH_REPORT_CHANGED "\n", sizeof PATH_REPORT_CHANGED) == 0)
+		buffer_append_string(warnings, PATH_REPORT_CHANGED "\n");
 	buffer_finish(&report);
 	return is_unused;
 }

@@ -12,7 +12,8 @@ const char *const *path_report_command(struct slice outputs, struct slice watche
                                        struct arena *arena);
 /* Appends the report in a step's working directory, if there is one. */
 void path_report_read(const char *directory, struct buffer *out);
-/* Whether the step had words to check, and none of them has named anything. */
-bool path_report_is_unused(struct slice outputs, const char *directory);
+/* Whether the step had words to check, and none of them has named anything. If the report has the line
+ * PATH_REPORT_CHANGED instead, that is appended to `warnings`. */
+bool path_report_is_unused(struct slice outputs, const char *directory, struct buffer *warnings);
 
 #endif

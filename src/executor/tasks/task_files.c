@@ -179,7 +179,7 @@ static bool find_outputs(struct task *task, const char *work, struct buffer *val
 	struct buffer *warnings = &files_of(task)->warnings;
 	struct buffer digests = BUFFER_EMPTY;
 	buffer_clear(warnings);
-	if (path_report_is_unused(to_slice(task->order->call->outputs), work))
+	if (path_report_is_unused(to_slice(task->order->call->outputs), work, warnings))
 		buffer_append_string(warnings, PATH_REPORT_UNUSED "\n");
 	read_digests(task, &digests);
 	bool found = output_files_find(to_slice(task->order->call->outputs), work, buffer_slice(&digests),

@@ -87,6 +87,8 @@ static int check_pipeline(const Clusterd__Wire__Request *message, struct error *
 		return deny(message, "watching all instances", error);
 	if (scope_is_start(message) && message->start->priority > PERSON_PRIORITY_MAX)
 		return deny(message, "priorities above 50", error);
+	if (scope_is_start(message) && message->start->keep_failed)
+		return deny(message, "--keep-failed, because only an admin can fetch a kept directory", error);
 	for (size_t i = 0; message->body_case == BODY(REGISTER) && i < message->register_->n_files; i++) {
 		const char *path = message->register_->files[i]->path;
 		if (strcmp(path, DECLARATION_PATH) == 0 || strcmp(path, SCHEDULE_PATH) == 0)

@@ -29,6 +29,12 @@ int path_check_execute(char *const *argv, char *const *env)
 	return errno;
 }
 
+static bool stamp_matches(const struct path_stamp *stamp, const char *check)
+{
+	size_t size = strcspn(check, ":");
+	return strlen(stamp->text) == size && memcmp(stamp->text, check, size) == 0;
+}
+
 static void check_input(const char *check)
 {
 	struct path_stamp stamp;
@@ -41,8 +47,26 @@ static void check_input(const char *check)
 		FAIL("cannot read the Path %s: %s; it must be on a disk that this node mounts, and that the step's "
 		     "user and sandbox can read\n",
 		     stamp.place, path_stamp_describe(failure));
-	if (strlen(stamp.text) != size || memcmp(stamp.text, check, size) != 0)
+	if (!stamp_matches(&stamp, check))
 		FAIL("the Path %s has changed since its size and time were recorded; start the workflow again\n", path);
+}
+
+/* Returns whether the Path has changed during the command. The step itself may have written into a directory, or to a Path
+ * that it also returns. Any other change fails the attempt. */
+static bool check_input_again(const char *check, char **outputs)
+{
+	struct path_stamp stamp;
+	const char *path = strchr(check, ':') + 1;
+	if (path_stamp_take(path, &stamp) == 0 && stamp_matches(&stamp, check))
+		return false;
+	bool may_change = path[-2] != ' '; /* Only the stamp of a directory ends with a digest. */
+	for (; **outputs == PATH_CHECK_OUTPUT || **outputs == PATH_CHECK_OPTIONAL; outputs++)
+		may_change |= strcmp(*outputs + 1, path) == 0;
+	if (!may_change)
+		FAIL("the Path %s has changed while the step ran; start the workflow again. A step that changes a Path "
+		     "must name it in `output`\n",
+		     path);
+	return true;
 }
 
 /* What cannot be examined may exist. Tools also take the common prefix of some files, as /ref/mouse for /ref/mouse.1.bt2. */
@@ -50,6 +74,8 @@ static bool may_name_something(const char *word)
 {
 	char parent[PATH_MAX];
 	struct stat status;
+	if (word[0] == '~') /* A static program cannot look up every user. */
+		return true;
 	if (lstat(word, &status) == 0 || (errno != ENOENT && errno != ENOTDIR && errno != ENAMETOOLONG))
 		return true;
 	const char *name = strrchr(word, '/') + 1;
@@ -64,12 +90,12 @@ static bool may_name_something(const char *word)
 	return entry != NULL;
 }
 
-static FILE *begin_report(bool is_unused)
+static FILE *begin_report(const char *finding)
 {
 	mkdir(PATH_REPORT_DIRECTORY, 0777);
 	FILE *report = fopen(PATH_REPORT_DIRECTORY "/" PATH_REPORT_FILE, "we");
 	if (report != NULL)
-		fprintf(report, "%s\n", is_unused ? PATH_REPORT_UNUSED : "");
+		fprintf(report, "%s\n", finding);
 	return report;
 }
 
@@ -154,6 +180,9 @@ int path_check_main(char **argv)
 	char **check = argv + 1;
 	for (; **check == PATH_CHECK_INPUT; check++)
 		check_input(*check + 1);
+	char **steady = check;
+	for (; **check == PATH_CHECK_STEADY; check++)
+		check_input(*check + 1);
 	char **outputs = check;
 	while (**check == PATH_CHECK_OUTPUT || **check == PATH_CHECK_OPTIONAL)
 		check++;
@@ -166,17 +195,23 @@ int path_check_main(char **argv)
 		check++;
 	if (check[1] == NULL)
 		return 0;
-	if (outputs == words) {
-		FILE *report = is_unused ? begin_report(true) : NULL;
+	if (steady == words) {
+		FILE *report = is_unused ? begin_report(PATH_REPORT_UNUSED) : NULL;
 		if (report != NULL)
 			fclose(report);
 		run(check + 1);
 	}
 	run_and_wait(check + 1, join_watched(watched));
-	FILE *report = begin_report(is_unused);
+	bool has_changed = false;
+	for (; steady < outputs; steady++)
+		has_changed |= check_input_again(*steady + 1, outputs);
+	bool needs_report = has_changed || outputs < words;
+	if (!needs_report && !is_unused)
+		return 0;
+	FILE *report = begin_report(has_changed ? PATH_REPORT_CHANGED : is_unused ? PATH_REPORT_UNUSED : "");
 	for (; outputs < words; outputs++)
 		report_output(report, *outputs);
-	if (report == NULL || fclose(report) != 0)
+	if ((report == NULL || fclose(report) != 0) && needs_report)
 		FAIL("cannot record the outputs in the working directory: %s\n", strerror(errno));
 	return 0;
 }

@@ -25,6 +25,7 @@ struct checks {
 	struct command_locations found;
 	struct buffer text;
 	struct arena *arena;
+	bool is_step;
 };
 
 static void add_check(struct checks *checks, enum path_check_kind kind, struct slice text)
@@ -39,11 +40,12 @@ static int add_input(void *context, struct slice value, struct buffer *out)
 	struct checks *checks = context;
 	struct buffer check = BUFFER_EMPTY;
 	const char *path = json_keep(checks->arena, json_get(value, "path"));
+	const char *listing = json_keep(checks->arena, json_get(value, "listing"));
 	(void)out;
 	buffer_format(&check, "%lld %s %s:%s", json_get_number(value, "size"),
 	              json_keep(checks->arena, json_get(value, "modified")),
-	              json_keep(checks->arena, json_get(value, "listing")), path);
-	add_check(checks, PATH_CHECK_INPUT, buffer_slice(&check));
+	              listing[0] != PATH_COMPANIONS ? listing : "", path);
+	add_check(checks, checks->is_step ? PATH_CHECK_STEADY : PATH_CHECK_INPUT, buffer_slice(&check));
 	name_map_add(&checks->known, slice_of(path), checks);
 	buffer_finish(&check);
 	return 0;
@@ -112,9 +114,20 @@ static bool begins_path(const char *text, const char *slash)
 	return before == 0 || strchr(BEFORE_PATH, slash[-1]) != NULL;
 }
 
+/* A step's own home is its working directory, but ~NAME/ is that of a user of the node. */
+static void search_homes(struct checks *checks, const char *text)
+{
+	for (const char *tilde = strchr(text, '~'); tilde != NULL; tilde = strchr(tilde + 1, '~')) {
+		size_t size = 1 + strspn(tilde + 1, LETTERS "0123456789_.-");
+		if (begins_path(text, tilde) && strspn(tilde + 1, LETTERS "_") != 0 && tilde[size] == '/')
+			add_word(checks, (struct slice){tilde, size});
+	}
+}
+
 /* A path may contain spaces, so it is also read up to the next quote or the end of the line. */
 static void search_text(struct checks *checks, const char *text)
 {
+	search_homes(checks, text);
 	for (const char *slash = strchr(text, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
 		if (slash - text >= 2 && slash[-1] == ':' && slash[1] == '/' &&
 		    strchr(LETTERS "0123456789", slash[-2]) != NULL) {
@@ -153,6 +166,11 @@ static void search_command(struct checks *checks, const struct definition *proce
 		for (uint32_t i = 0; i < env_count; i++)
 			search_text(checks, arena_string(checks->arena, env[i].value));
 	}
+	if (settings->prepare.size != 0) { /* What it downloads is kept, so its URLs do not count. */
+		bool has_url = checks->found.has_url;
+		search_text(checks, arena_string(checks->arena, settings->prepare));
+		checks->found.has_url = has_url;
+	}
 	buffer_finish(&job_args);
 }
 
@@ -165,7 +183,7 @@ static bool is_resumed(const struct definition *process)
 static struct command_locations list_checks(struct slice outputs, const struct definition *process, struct slice args,
                                             enum word_form form, struct arena *arena, struct buffer *out)
 {
-	struct checks checks = {.json = {.out = out}, .arena = arena};
+	struct checks checks = {.json = {.out = out}, .arena = arena, .is_step = process->kind == DEFINITION_PROCESS};
 	path_values_map(process->argument_files, args, add_input, &checks, NULL);
 	add_outputs(&checks, json_get(outputs, "result"));
 	size_t without_words = out->size;

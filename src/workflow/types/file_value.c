@@ -332,7 +332,7 @@ bool path_value_write(struct buffer *out, const char *path, const char *stamp)
 	const char *listing = time + modified.size + (time[modified.size] == ' ');
 	struct json_writer json = {.out = out};
 	if (path[0] != '/' || json_check(size, NULL) != 0 || modified.size == 0 ||
-	    listing[strspn(listing, "0123456789abcdef")] != '\0')
+	    listing[strspn(listing, "+0123456789abcdef")] != '\0')
 		return false;
 	json_begin_object(&json, NULL);
 	json_write_string(&json, "path", path);

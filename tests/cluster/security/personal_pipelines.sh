@@ -42,11 +42,17 @@ import File
 import Path
 process Read(genome: Path) -> File { exec = ["cat", genome]  stdout = file  output = "copy"  retries = 0 }
 process Fail(copy: File) -> File { exec = ["false"]  retries = 0 }
-workflow Paths(genome: Path) -> File { Fail(Read(genome)) }
+process Again(copy: File) -> File { exec = ["cat", copy]  stdout = file  output = "again" }
+workflow Paths(genome: Path) -> File { Fail(Again(Read(genome))) }
 END
 as bin run paths.flow private/genome --output-dir paths >out
 has "a failed run names its partial results" "$(cat out)" "are in paths/partial"
-same "a person's step reads that person's Path, and its result survives a failure" "$(cat paths/partial/Read/genome/copy)" genome
+same "a person's step reads that person's Path, and its result survives a failure" "$(cat paths/partial/Again/genome/again)" genome
+failed=$(sed -n 's/.*workflow recreate \([0-9]*\) DIR --call N.*/\1/p' out)
+has "the advice for the other files lists the calls" "$(as bin workflow history "$failed")" Again
+as bin workflow recreate "$failed" inputs --call 2 >out || fail "the advice fails: $(cat out)"
+same "and fetches them" "$(find inputs -name copy -exec cat {} +)" genome
+has "a person cannot keep what only an admin can fetch" "$(as bin workflow start Large --keep-failed)" "--keep-failed"
 for path in private/genome "{\"path\": \"$work/private/"{genome,absent}'", "name": "a", "size": 1, "modified": "1"}'; do
 	has "another's step learns nothing of $path" "$(as daemon run paths.flow "$path")" ": Permission denied; it must be"
 done

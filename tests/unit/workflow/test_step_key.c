@@ -122,6 +122,8 @@ static void words_that_may_be_paths_are_checked(void **state)
 		{WORD("p, p.path, f\"--db={p}\", f\"{p}/inside\""), ""},
 		{WORD("f\"{p}.fai\""), ",\"w/my\",\"w/my ref.fai\""},
 		{WORD("\"/bin/x /sbin/x /usr/x >/dev/null </proc/1 a / b s/a/b/ ./c ~/d $e/f\""), ""},
+		{WORD("\"cat ~al/x a~b/c ~1/2\""), ",\"w~al\""},
+		{"process P(p: Path) -> File { exec = [\"x\"] prepare = \"get http://a/b /c\" }", ",\"w/c\""},
 		{WORD("\"/usr/../etc\", \"/binary\""), ",\"w/usr/../etc\",\"w/binary\""},
 		{WORD("\"--db=/a\", \"-I/b\", \"'/c d'\", \"/a\""), ",\"w/a\",\"w/b\",\"w/c\",\"w/c d\""},
 		{WORD("\"/a/b/$n.fa\", \"/c/*\""), ",\"w/a/b/$n.fa\",\"w/a/b\",\"w/c/*\",\"w/c\""},
@@ -137,7 +139,7 @@ static void words_that_may_be_paths_are_checked(void **state)
 	(void)state;
 	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
 		const struct definition *process = process_of(cases[i][0], HASH);
-		char *expected = mem_format("{\"checks\":[\"i3 1.0 :/my ref\"%s]}", cases[i][1]);
+		char *expected = mem_format("{\"checks\":[\"s3 1.0 :/my ref\"%s]}", cases[i][1]);
 		assert_string_equal(path_checks_add(SLICE(""), process, args, WORDS_NORMAL, &arena).data, expected);
 		struct command_locations found = command_locations_find(process, args, WORDS_NORMAL);
 		assert_int_equal(found.has_paths, cases[i][1][0] != '\0');

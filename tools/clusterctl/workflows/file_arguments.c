@@ -3,6 +3,7 @@
 #include "queries/instance_statements.h"
 #include "executor/calls/directory_listing.h"
 #include "ask.h"
+#include "companions.h"
 #include "file_lists.h"
 #include "files.h"
 #include "input.h"
@@ -135,7 +136,10 @@ static int describe_path(void *error, struct slice value, struct buffer *out)
 		char *path = has_name && given[0] == '/' ? mem_format("%s", given)
 		             : has_name                  ? mem_format("%s/%s", real[1] != '\0' ? real : "", name)
 		                                         : mem_format("%s", real);
-		path_value_write(out, path, stamp.text);
+		bool is_file = stamp.text[strlen(stamp.text) - 1] == ' ';
+		char *whole = mem_format("%s%s", stamp.text, is_file ? companions_digest(path) : "");
+		path_value_write(out, path, whole);
+		mem_free(whole);
 		mem_free(path);
 	}
 	mem_free(parent);

@@ -302,6 +302,11 @@ static int save_after_failure(struct context *context, uint64_t id, const char *
 		print_error("cannot download the files of the finished steps: %s", context->error.text);
 	else if (count == 0)
 		print_error("nothing was downloaded, because no step has returned a file");
+	else
+		print_error("files that a finished step has read are left out; `clusterctl workflow recreate %" PRIu64
+		            " DIR --call N` fetches the inputs of a call, and `clusterctl workflow history %" PRIu64
+		            "` lists the calls",
+		            id, id);
 	mem_free(results);
 	return EXIT_FAILED;
 }

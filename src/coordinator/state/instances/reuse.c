@@ -200,7 +200,8 @@ int reuse_record(struct machine *machine, const struct call *call, const Log__Re
 	struct slice notes = to_slice(success->metadata);
 	if (notes.size == 0 || json_check(notes, NULL) != 0)
 		notes = SLICE("");
-	if (may_name_paths && !json_get_bool(notes, PATH_REPORT_UNUSED))
+	if ((may_name_paths && !json_get_bool(notes, PATH_REPORT_UNUSED)) ||
+	    memmem(notes.data, notes.size, PATH_REPORT_CHANGED, strlen(PATH_REPORT_CHANGED)) != NULL)
 		row.key = SLICE("");
 	call->owner->has_no_keys = false;
 	if (code == 0)
