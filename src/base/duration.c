@@ -1,6 +1,8 @@
 /* Parses durations; see duration.h. */
 #include "base/duration.h"
 
+#include <stdio.h>
+
 #include "base/error.h"
 
 #include <inttypes.h>
@@ -113,4 +115,16 @@ bool duration_warn_without_unit(const char *what, struct slice text, struct buff
 	append_duration(out, ms);
 	buffer_format(out, "; for seconds, write %" PRId64 "s", ms);
 	return true;
+}
+
+const char *duration_word(int64_t ms, char word[DURATION_WORD_SIZE])
+{
+	static const char *const names[] = {"d", "h", "m", "s", "ms"};
+	static const int64_t sizes[] = {86400000, 3600000, 60000, 1000, 1};
+	for (size_t i = 0, at = 0; i < sizeof sizes / sizeof *sizes; ms %= sizes[i++]) {
+		if (ms >= sizes[i])
+			at += (size_t)snprintf(word + at, DURATION_WORD_SIZE - at, "%lld%s", (long long)(ms / sizes[i]),
+			                       names[i]);
+	}
+	return word;
 }

@@ -12,6 +12,10 @@
 /* Parses one or more numbers, each with a unit (d, h, m, s, ms), from the largest unit to the smallest: "90s", "1.5h", "1h30m",
  * "1h 30m". Returns 0; ERR_INVALID, also for a fraction of a millisecond; or ERR_LIMIT above DURATION_MAX_MS. */
 int duration_parse(struct slice text, int64_t *ret_ms);
+#define DURATION_WORD_SIZE 40
+/* Gives a positive duration as one word that duration_parse reads, such as "1d12h". It lives as long as the calling block. */
+#define DURATION_WORD(ms) duration_word(ms, (char[DURATION_WORD_SIZE]){0})
+const char *duration_word(int64_t ms, char word[DURATION_WORD_SIZE]);
 /* Whether a valid duration is one whole number and its unit, the only form that state machine version 2 accepts. */
 bool duration_is_simple(struct slice text);
 /* For the places that read a bare number as milliseconds. If `text` is such a number other than 0, appends a warning that gives

@@ -259,13 +259,14 @@ int catalog_sessions(struct catalog *catalog, int (*each)(void *context, const s
 	NODE_PUT_COLUMNS(NEXT, NEXT) \
 	NEXT(bool, eligible, number)    /* only read: catalog_node_put leaves it alone, new ones are */ \
 	NEXT(struct slice, drain, text) /* only read: draining, drained; NULL: neither */ \
-	NEXT(msec, drain_until_ms, optional) \
+	NEXT(msec, drain_until_ms, optional) NEXT(bool, drain_awaits_people, optional) \
 	NEXT(struct slice, resources, filled) /* only read: a JSON object; NULL: none */
 struct catalog_node { ROW_MEMBERS(NODE_COLUMNS) };
 int catalog_node_put(struct catalog *catalog, const struct catalog_node *row);
 int catalog_node_delete(struct catalog *catalog, uint64_t id);
 int catalog_node_eligible(struct catalog *catalog, uint64_t id, bool eligible);
-int catalog_node_drain(struct catalog *catalog, uint64_t id, struct slice drain, msec until); /* NULL: none */
+int catalog_node_drain(struct catalog *catalog, uint64_t id, struct slice drain /* NULL: none */, msec until,
+                       bool awaits_people);
 int catalog_node_resources(struct catalog *catalog, uint64_t id, struct slice resources); /* empty: none */
 int catalog_nodes(struct catalog *catalog, void (*each)(void *context, const struct catalog_node *node), void *context);
 

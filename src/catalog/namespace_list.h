@@ -21,7 +21,7 @@
 #define BY_INSTANCE(X, table) X(table, OF_INSTANCE, "", "", false)
 #define BY_JOB(X, table) X(table, OF_JOB, "", "", true)
 
-#define OPEN_TABLES " meta setting node node_restart call_indexing "
+#define OPEN_TABLES " meta setting node node_restart call_indexing partition quota "
 
 #define NAMESPACE_TABLES(X) \
 	X("namespace", "t.name || '~' = calling_prefix() OR NOT calling_confined()", "", "", false) \
@@ -58,7 +58,7 @@
 	X("allocation", OF_JOB, "", "error", true) X("incomplete_task", OF_JOB, "", "error", true) \
 	X("rollout", OF_JOB, "", "reason", true) X("verdict", OF_JOB, "", "reason secrets", true) \
 	BY_JOB(X, "job_task") BY_JOB(X, "job_port") BY_JOB(X, "schedule") BY_JOB(X, "schedule_queue") \
-	BY_JOB(X, "schedule_skip") X("waiting_part", OF_JOB, "name", "", false) \
+	BY_JOB(X, "schedule_skip") BY_JOB(X, "step_policy") X("waiting_part", OF_JOB, "name", "", false) \
 	BY_NAME(X, "task_request", "name", true) BY_NAME(X, "personal_settings", "name", true) \
 	BY_NAME(X, "expired_job", "name", true) BY_NAME(X, "awaited_service", "job_name", false) \
 	BY_NAME(X, "route_order", "job_name", false) BY_NAME(X, "host_path", "job", false) \

@@ -40,6 +40,7 @@
 #include "catalog/schema12/people.h"
 #include "catalog/schema13/host_paths.h"
 #include "catalog/schema13/namespaces.h"
+#include "catalog/schema13/policy.h"
 #include "catalog/schema13/programs.h"
 #include "catalog/schema13/retention.h"
 #include "catalog/schema13/step_warnings.h"
@@ -544,6 +545,7 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	NODE_ROOM_VIEW WORKLOAD_VIEW(CALL_READY_MS)
 	SCHEMA_13_PROGRAMS
 	SCHEMA_13_NAMESPACES
+	SCHEMA_13_POLICY
 	SCHEMA_13_HOST_PATHS
 	SCHEMA_13_UNPUBLISHED
 	SCHEMA_13_RETENTION

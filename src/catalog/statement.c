@@ -183,16 +183,11 @@ static const char *const texts[STATEMENT_COUNT] = {
 	ACCESS_STATEMENTS(CODE_STATEMENT_TEXT)
 	CHUNK_STATEMENTS(CODE_STATEMENT_TEXT)
 	ELECTION_STATEMENTS(CODE_STATEMENT_TEXT)
-	[STATEMENT_AUDIT_INSERT] = "INSERT INTO audit" ROW_INSERT(AUDIT_COLUMNS),
-	[STATEMENT_AUDIT_HAS_EXPIRED] = "SELECT 1 FROM audit WHERE id = (SELECT min(id) FROM audit)"
-					" AND (time_ms < ?1 OR id <= (SELECT max(id) FROM audit) - ?2)",
-	[STATEMENT_AUDIT_EXPIRE] = "DELETE FROM audit WHERE id < (SELECT min(id) + 1000 FROM audit)"
-				   " AND (time_ms < ?1 OR id <= (SELECT max(id) FROM audit) - ?2)",
 	[STATEMENT_NODE_PUT] = "INSERT INTO node (id, " ROW_NAMES(NODE_PUT_COLUMNS) ") VALUES (?, " ROW_MARKS(NODE_PUT_COLUMNS) ")"
 			       ROW_UPSERT(NODE_PUT_COLUMNS),
 	[STATEMENT_NODE_DELETE] = "DELETE FROM node WHERE id = ?1",
 	[STATEMENT_NODE_ELIGIBLE] = "UPDATE node SET eligible = ?2 WHERE id = ?1",
-	[STATEMENT_NODE_DRAIN] = "UPDATE node SET drain = ?2, drain_until_ms = ?3 WHERE id = ?1",
+	[STATEMENT_NODE_DRAIN] = "UPDATE node SET drain = ?2, drain_until_ms = ?3, drain_awaits_people = ?4 WHERE id = ?1",
 	[STATEMENT_KEY_READ] = "SELECT " ROW_NAMES(KEY_COLUMNS) " FROM kv WHERE key = ?1",
 	[STATEMENT_KEY_STAT] = "SELECT " ROW_NAMES(KEY_STAT_COLUMNS) " FROM kv WHERE key = ?1",
 	/* Without a second index, REPLACE overwrites in place, too. */

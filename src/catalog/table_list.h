@@ -102,6 +102,10 @@
 	HASHED("unpublished_event", "seq", "Events of deleted instances that the Kafka bridge has yet to publish") \
 	HASHED("remembered_key", "id", "Keys of instances that retention_count has deleted") \
 	HASHED("namespace", "name", "Namespaces other than default") \
+	HASHED("partition", "name", "Sets of nodes with defaults and ceilings for people") \
+	HASHED("quota", "owner", "Limits on what one person runs at a time") \
+	HASHED("account", "unix_user", "The uids to which personal tokens are bound") \
+	HASHED("step_policy", "job", "Internal: the partitions and defaults of people's unfinished steps") \
 	OTHER("applied_revision", "Outcomes of the revisions of applied projects") \
 	OTHER("attempt_usage", "CPU and memory used by attempts", "attempt") \
 	OTHER("call_entry", "Internal: the index of open steps") \
@@ -145,7 +149,7 @@
 	  "t.key IN ('cluster_id', 'schema_version', 'machine_version', 'applied_index', 'history_seq')") \
 	X("setting", "name", "t.name IN ('paused', 'retention')") \
 	X("node", "id name role address datacenter state generation tags cpu memory port_low port_high eligible " \
-	  "drain drain_until_ms resources", NOBODY) \
+	  "drain drain_until_ms resources drain_awaits_people", NOBODY) \
 	X("node_restart", "node generation", NOBODY) \
 	X("process", "name version kind signature? registered_ms", NOBODY) \
 	X("paused_process", "name paused_ms", NOBODY) \
@@ -177,11 +181,13 @@
 	X("job_port", "job version position name checked", NOBODY) \
 	X("task_request", "name version attempt cpu memory resources task_workers", NOBODY) \
 	X("personal_settings", "name version settings confined timeout_ms jobs", NOBODY) \
+	X("partition", "name tag is_default default_time_ms max_time_ms memory_per_cpu max_memory", NOBODY) \
+	X("quota", "owner cpu memory gpus", NOBODY) \
 	X("expired_job", "name id completed", NOBODY) \
 	X("rollout", "job kind state version previous_version started_ms finished_ms promoted restart " \
 	  "first_allocation revision was_unhealthy", NOBODY) \
 	X("verdict", "job version verdict cause changed_ms", NOBODY) \
-	X("schedule", "job paused backfill_run suspended_ms", NOBODY) \
+	X("schedule", "job paused backfill_run suspended_ms held_by_admin", NOBODY) \
 	X("schedule_queue", "job backfill due_ms", NOBODY) \
 	X("schedule_skip", "job seq first_ms last_ms count reason next_ms", NOBODY) \
 	X("build", "job build state created_ms promoted_ms promoted checked check_state move reverted crashed", NOBODY) \

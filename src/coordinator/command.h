@@ -16,6 +16,7 @@
 #include "records/bytes.h"
 #include "records/end_cause.h"
 #include "records/personal_job.h"
+#include "records/policy.h"
 #include "records/problem_row.h"
 #include "records/program_usage.h"
 #include "records/stored_file_event.h"

@@ -42,6 +42,7 @@ static void review_pools(struct host *host)
 	if (host->http != NULL)
 		http_report_pools(host->http, &report);
 	guests_report_pool(host->guests, &report);
+	service_report_pool(network_service(host->network), &report);
 	if (host->isolation.images != NULL)
 		images_report_pool(host->isolation.images, &report);
 	node_set_fault_detail(host->node, KEY_FAULT_POOL, host->had_full_pool ? report.text : "");

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
+#include "process/unix_user.h"
 
 static msec host_now(void *context)
 {
@@ -460,6 +461,16 @@ static void host_catalog_damaged(void *context, const struct error *error)
 	patrol_condemn(host->upkeep.patrol, error);
 }
 
+static uint32_t host_find_uid(void *context, const char *name)
+{
+	struct arena arena = {0};
+	struct unix_user user;
+	(void)context;
+	uint32_t uid = unix_user_find(name, &arena, &user) ? user.uid : 0;
+	arena_finish(&arena);
+	return uid;
+}
+
 const struct node_host host_wishes = {
 	.clock.now = host_now,
 	.clock.wall = host_wall,
@@ -534,5 +545,6 @@ const struct node_host host_wishes = {
 	.process.save_identity = host_save_identity,
 	.process.status = host_status,
 	.process.left = host_left,
+	.process.find_uid = host_find_uid,
 	.process.fail = host_fail,
 };

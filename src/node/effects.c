@@ -133,6 +133,7 @@ static void carry_out(struct node *node, const struct effect *effect)
 	case EFFECT_ALLOCATION_CHANGED:
 	case EFFECT_PLACEMENT_REFUSED:
 	case EFFECT_CLOCK_CORRECTED:
+	case EFFECT_QUOTAS_CHANGED:
 	case EFFECT_VOLUME_LEFT:
 	case EFFECT_VOLUME_CHOSEN:
 		placing_effect(node, effect);

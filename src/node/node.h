@@ -253,6 +253,8 @@ struct node_host {
 		void (*status)(void *context, struct buffer *out);
 		/* This node has left the cluster for good, as it was asked to: end the process. */
 		void (*left)(void *context);
+		/* Returns the uid of a Unix user of this machine, or 0. It can block, so it is for rare events. May be NULL. */
+		uint32_t (*find_uid)(void *context, const char *user);
 		/* The node cannot go on: say why, end the process. */
 		void (*fail)(void *context, const struct error *error);
 	} process;

@@ -35,7 +35,8 @@ int exit_record_write(int place, int file, const struct supervised_exit *how)
 		if (*at == '\n')
 			*at = ' ';
 	}
-	int size = snprintf(text, sizeof text, FORM "%s\n.\n", how->code, how->signal, how->not_started,
+	int size = snprintf(text, sizeof text, FORM "%s\n.\n", how->code, how->signal,
+	                    how->not_started && how->failure != 0 ? how->failure : how->not_started,
 	                    how->out_of_memory, how->started_ms, how->ended_ms, how->dropped, how->usage.cpu_ms,
 	                    how->usage.peak_memory, line);
 	if (pwrite(file, text, (size_t)size, 0) != size || ftruncate(file, size) != 0)
@@ -77,6 +78,7 @@ static bool parse(const char *text, struct supervised_exit *ret_how)
 		return false;
 	line++;
 	how.not_started = not_started != 0;
+	how.failure = not_started;
 	how.out_of_memory = out_of_memory != 0;
 	snprintf(how.text, sizeof how.text, "%.*s", (int)(end - line), line);
 	how.lost = strcmp(how.text, EXIT_RECORD_FENCED) == 0;

@@ -356,6 +356,7 @@ static void not_started(struct supervisor *supervisor, int failure, const char *
 {
 	supervisor->refused = launch_error(failure) == ERR_BUSY ? failure : 0;
 	supervisor->exit.not_started = true;
+	supervisor->exit.failure = failure;
 	supervisor->exit.started_ms = 0;
 	snprintf(supervisor->exit.text, sizeof supervisor->exit.text, "%s", text);
 }

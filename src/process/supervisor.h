@@ -81,6 +81,7 @@ struct supervised_exit {
 	int code;           /* −1: it did not exit by itself */
 	int signal;         /* 0: none */
 	bool not_started;   /* `text` says why */
+	int failure;        /* If it was not started, this may be the errno value of the cause. */
 	bool refused;       /* not started, and no record says so: the machine could not give what that takes (ERR_BUSY of launch_error) */
 	bool out_of_memory; /* the kernel ended one of its processes for that (memory.events) */
 	bool lost; /* the supervisor is gone without a record (the machine was restarted, it was killed), or the deadline passed */

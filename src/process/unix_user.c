@@ -73,7 +73,10 @@ static bool ask_passwd(const char *key, struct arena *arena, struct unix_user *u
 	char *line = run_getent("passwd", key, arena);
 	user->name = strsep(&line, ":");
 	strsep(&line, ":");
-	return read_id(strsep(&line, ":"), &user->uid) && read_id(strsep(&line, ":"), &user->gid);
+	bool has_ids = read_id(strsep(&line, ":"), &user->uid) && read_id(strsep(&line, ":"), &user->gid);
+	strsep(&line, ":");
+	user->home = strsep(&line, ":");
+	return has_ids && user->home != NULL;
 }
 
 static void list_groups(struct arena *arena, struct unix_user *user)
@@ -114,7 +117,7 @@ bool unix_user_find(const char *name, struct arena *arena, struct unix_user *ret
 		return unix_user_ask_getent(name, arena, ret_user);
 	if (getpwnam_r(name, &entry, arena_alloc(arena, ENTRY_SIZE), ENTRY_SIZE, &found) != 0 || found == NULL)
 		return false;
-	*ret_user = (struct unix_user){.name = entry.pw_name, .uid = entry.pw_uid, .gid = entry.pw_gid};
+	*ret_user = (struct unix_user){.name = entry.pw_name, .home = entry.pw_dir, .uid = entry.pw_uid, .gid = entry.pw_gid};
 	list_groups(arena, ret_user);
 	return true;
 }

@@ -10,7 +10,7 @@
 
 /* The name and the groups are in the arena of the lookup. */
 struct unix_user {
-	const char *name;
+	const char *name, *home;
 	uid_t uid;
 	gid_t gid;
 	gid_t *groups; /* These include `gid`. */

@@ -54,9 +54,9 @@
 	" AND token NOT IN (SELECT value FROM json_each(?2))" \
 	" ORDER BY own.elections - coalesce(other.elections, 0) DESC, election LIMIT 1"
 
-/* The last ?3 entries since the time ?2, of the token ?1 unless that is empty. */
 #define NAMESPACE_TABLE "SELECT 'default' AS name, NULL AS unix_user UNION ALL SELECT name, unix_user FROM namespace"
 
+/* The last ?3 entries since the time ?2, of the token ?1 unless that is empty. */
 #define AUDIT_TABLE \
 	"SELECT time_ms, token, action, object FROM (SELECT * FROM audit WHERE ?1 IN ('', token)" \
 	" AND time_ms >= CAST(?2 AS INTEGER) ORDER BY id DESC LIMIT CAST(?3 AS INTEGER)) ORDER BY id"

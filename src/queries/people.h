@@ -39,6 +39,16 @@
 	" SELECT coalesce(max(iif(active, id, NULL)), max(id)), sum(active), max(id) FROM meant HAVING count(*) > 0" \
 	" UNION ALL SELECT *, NULL FROM (" JOB_OF_NAME ") WHERE NOT EXISTS (SELECT 1 FROM own)"
 
+/* This adds two columns. If the name means an ended job while another token's job of that name is active, they have the
+ * id of that job and the token. A personal token must not use it, since its names never mean the jobs of others. */
+#define JOB_OF_OWN_NAME_AND_RIVAL \
+	"WITH found(id, active, newest) AS (" JOB_OF_OWN_NAME ") SELECT found.*, rival.id, rival.started_by FROM found" \
+	" LEFT JOIN job AS rival ON rival.id = (SELECT max(id) FROM job INDEXED BY job_finished" \
+	"  WHERE finished_ms IS NULL AND state <> 'stopping' AND name = ?1 AND parent IS NULL)" \
+	" AND (SELECT finished_ms FROM job WHERE id = found.id) IS NOT NULL"
+#define RIVAL_FORMAT \
+	"your job %lld named %s has ended, but job %lld of the token %s has that name too and is active; give an id"
+
 /* The Unix user of the job ?1. There is a row only if that is a personal job. */
 #define USER_OF_JOB "SELECT job_owner FROM job WHERE id = CAST(?1 AS INTEGER) AND job_owner IS NOT NULL"
 
@@ -57,6 +67,16 @@
 	" ON n.id = (SELECT id FROM job WHERE name = need.value AND parent IS NULL AND submitted_ms <=" \
 	"  (SELECT min(placed_ms) FROM allocation WHERE job IN " JOB_AND_BUILDS ") ORDER BY id DESC LIMIT 1)" \
 	" WHERE j.id = CAST(?1 AS INTEGER) AND " CALLER_OF("n.started_by") " <> " CALLER_OF("j.started_by")
+
+#define PARTITION_TABLE \
+	"SELECT name, iif(is_default, 'yes', 'no') AS \"default\", tag, default_time_ms / 1000.0 AS default_seconds," \
+	" max_time_ms / 1000.0 AS max_seconds, memory_per_cpu, max_memory FROM partition ORDER BY name"
+
+/* The columns say whether the partition ?1 has no node, and whether no partition is the default. The third is the tag. */
+#define PARTITION_GAPS \
+	"SELECT p.tag <> '*' AND NOT EXISTS (SELECT 1 FROM node, json_each(node.tags) AS t" \
+	"  WHERE p.tag IN (t.key, t.key || '=' || t.value))," \
+	" (SELECT NOT max(is_default) FROM partition), p.tag FROM (SELECT 1) LEFT JOIN partition AS p ON p.name = ?1"
 
 /* clang-format on */
 

@@ -46,6 +46,13 @@
 	" AND EXISTS (SELECT 1 FROM job WHERE name = j.name AND job_label IS j.job_label AND finished_ms IS NULL" \
 	"  AND type = 'batch' AND id < j.id)"
 
+/* A value that is not set is -1, which is POLICY_NONE. The default time is the ceiling unless it is set. */
+#define DECLARED_PARTITIONS \
+	"SELECT name, tag, is_default, coalesce(default_time_ms, max_time_ms, -1), coalesce(max_time_ms, -1)," \
+	" coalesce(memory_per_cpu, -1), coalesce(max_memory, -1) FROM partition ORDER BY name"
+
+#define JOBS_HELD_BY_ADMINS "SELECT json_group_array(job) FROM schedule WHERE paused AND held_by_admin"
+
 /* The nodes that take tasks, with what they offer and what is reserved of it. */
 #define NODES_WITH_ROOM \
 	"SELECT n.name, n.state IN ('alive', 'suspect'), n.eligible AND coalesce(n.drain, '') = '', n.cpu, n.memory," \

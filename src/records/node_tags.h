@@ -8,5 +8,7 @@
 /* The leader gives a node this tag, followed by the one user whose personal jobs it runs, or by ANY_PERSON. */
 #define TAG_PEOPLE "clusterd.people="
 #define ANY_PERSON "*"
+/* The leader adds this one for a while, followed by a user whose task the node could not start (node/jobs/owner_faults.c). */
+#define TAG_FAULT "clusterd.fault="
 
 #endif

@@ -74,6 +74,7 @@ void hiding_enter(struct isolated *isolated);
 int hiding_map_ids(pid_t pid);
 /* These two run as the account. The first writes to stderr, and the second adds a remedy to a failed exec. */
 void hiding_warn_of_arguments(struct isolated *isolated);
+#define OTHER_UID_FORMAT "user \"%s\" has the uid %u there, but the tokens and jobs of that name belong to the uid %u"
 void hiding_explain(struct isolated *isolated, struct start_report *report);
 
 /* ---- personal.c ---- */

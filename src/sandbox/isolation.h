@@ -68,6 +68,10 @@ struct isolation_runtime {
 /* A personal task leaves this file in the directory of its allocation if it runs as another user than the node. */
 #define PERSONAL_SWITCHED "switched"
 
+/* A personal task reports these errno values if the fault is not that of its job. The text of the report has the cause. */
+#define PERSONAL_NODE_FAULT EHOSTDOWN
+#define PERSONAL_OTHER_UID EIDRM
+
 /* A task of a personal job runs as the request's `user` in the request's `directory`; see personal.c. Of the other members
  * of the request, only `beside` and `cgroup` apply to it. */
 struct isolation_person {
@@ -76,6 +80,8 @@ struct isolation_person {
 	bool has_script;  /* The first word of the command is the daemon's copy of a script. */
 	bool appends;     /* The output files are not emptied. */
 	uint32_t umask;
+	uint32_t uid;        /* If this is not 0, the user must have it. It also applies to a person's step. */
+	struct slice runner; /* This program runs the script, instead of the interpreter in its #! line. */
 	struct slice node;   /* Messages name this node. */
 	struct slice output; /* If this is empty, the command keeps the streams of its client. */
 	struct slice errors;

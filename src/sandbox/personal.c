@@ -31,18 +31,23 @@ static _Noreturn __attribute__((format(printf, 3, 4))) void fail(const struct is
 	va_start(args, format);
 	buffer_formatv(&text, format, args);
 	va_end(args);
+	if (failure == PERSONAL_NODE_FAULT || failure == PERSONAL_OTHER_UID)
+		failure = 0;
 	snprintf(report.text, sizeof report.text, "could not start on node %s: %s%s%s",
 	         isolated->request.person.node.data, buffer_string(&text), failure != 0 ? ": " : "",
 	         failure != 0 ? strerror(failure) : "");
 	_exit(write(isolated->report, &report, sizeof report) > 0 ? 127 : 126);
 }
 
-static void find_owner(struct isolated *isolated)
+/* Returns the owner's home directory. */
+static const char *find_owner(struct isolated *isolated)
 {
 	const char *name = isolated->request.user.data;
 	struct unix_user user;
 	if (!unix_user_find(name, &isolated->arena, &user))
-		fail(isolated, 0, "there is no user \"%s\" on that node", name);
+		fail(isolated, PERSONAL_NODE_FAULT, "there is no user \"%s\" on that node", name);
+	if (isolated->request.person.uid != 0 && user.uid != isolated->request.person.uid)
+		fail(isolated, PERSONAL_OTHER_UID, OTHER_UID_FORMAT, name, user.uid, isolated->request.person.uid);
 	if (isolated->request.person.is_confined && (user.uid == 0 || user.uid == geteuid()))
 		fail(isolated, 0, "a personal token cannot act as \"%s\", who is %s", name,
 		     user.uid == 0 ? "root there" : "the user of that node");
@@ -54,15 +59,23 @@ static void find_owner(struct isolated *isolated)
 	                                     .gid = user.gid,
 	                                     .groups = user.groups,
 	                                     .group_count = user.group_count};
+	return user.home;
 }
 
-/* The script's directory stays the daemon's, so the owner cannot replace the file that the daemon later removes. */
 static void give_script(struct isolated *isolated)
 {
-	const char *path = isolated->launch->argv[0];
-	if (isolated->account.switches && (lchown(path, isolated->account.uid, isolated->account.gid) != 0 ||
-	                                   chmod(path_parent(&isolated->arena, path), 0711) != 0))
-		fail(isolated, errno, "cannot give the copy of the script to its owner");
+	if (isolated->account.switches && script_copy_share(isolated->launch->argv[0], isolated->account.uid) != 0)
+		fail(isolated, PERSONAL_NODE_FAULT, "cannot let the owner read the copy of the script: %s", strerror(errno));
+}
+
+/* Call this when one of the job's paths has failed. If the node lacks the home too, it has probably not mounted either. */
+static void check_home(const struct isolated *isolated, const char *home)
+{
+	int failure = errno;
+	if (access(home, X_OK) != 0)
+		fail(isolated, PERSONAL_NODE_FAULT, "user \"%s\" cannot enter the home directory there: %s",
+		     isolated->account.name, strerror(errno));
+	errno = failure;
 }
 
 static void become_owner(struct isolated *isolated)
@@ -82,10 +95,12 @@ static void become_owner(struct isolated *isolated)
 
 /* With O_APPEND, both streams and several tasks can share one file. With O_NONBLOCK, a FIFO without a reader is an error
  * instead of holding up the node's other starts. */
-static void redirect(const struct isolated *isolated, struct slice path, int stream)
+static void redirect(const struct isolated *isolated, const char *home, struct slice path, int stream)
 {
 	int flags = O_WRONLY | O_CREAT | O_APPEND | O_NOCTTY | O_NONBLOCK | O_CLOEXEC;
 	int file = open(path.data, flags | (isolated->request.person.appends ? 0 : O_TRUNC), 0666);
+	if (file < 0)
+		check_home(isolated, home);
 	if (file < 0 || fcntl(file, F_SETFL, O_APPEND) != 0 || dup2(file, stream) < 0)
 		fail(isolated, errno, "user \"%s\" cannot open the file for standard %s, which `job logs` names",
 		     isolated->account.name, stream == STDOUT_FILENO ? "output" : "error");
@@ -97,23 +112,27 @@ void personal_execute(struct isolated *isolated)
 	char *const *argv = isolated->launch->argv;
 	char cause[400];
 	int failure;
-	find_owner(isolated);
+	const char *home = find_owner(isolated);
 	if (person->has_script)
 		give_script(isolated);
 	become_owner(isolated);
 	umask(person->umask);
 	if (person->output.size != 0)
 		dprintf(STDOUT_FILENO, "clusterd: this is a personal job; `job logs` names its output files\n");
-	if (chdir(isolated->request.directory.data) != 0)
+	if (chdir(isolated->request.directory.data) != 0) {
+		check_home(isolated, home);
 		fail(isolated, errno, "user \"%s\" cannot enter the directory in which the job was submitted",
 		     isolated->account.name);
+	}
 	if (person->output.size != 0) {
-		redirect(isolated, person->output, STDOUT_FILENO);
-		redirect(isolated, person->errors, STDERR_FILENO);
+		redirect(isolated, home, person->output, STDOUT_FILENO);
+		redirect(isolated, home, person->errors, STDERR_FILENO);
 	}
 	if (isolated->launch->terminal && (failure = terminal_attach()) != 0)
 		fail(isolated, failure, "cannot open a terminal");
-	if (person->has_script && (argv = script_copy_command(argv, &isolated->arena)) == NULL)
+	if (person->runner.size != 0)
+		argv = script_copy_prefixed(person->runner.data, SCRIPT_COPY_ARGUMENT, argv, &isolated->arena);
+	else if (person->has_script && (argv = script_copy_command(argv, &isolated->arena)) == NULL)
 		fail(isolated, errno, "cannot read the #! line of the script");
 	failure = launch_execute(argv, isolated->launch->env);
 	launch_describe(cause, sizeof cause, argv[0], NULL, failure);

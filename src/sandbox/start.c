@@ -93,6 +93,9 @@ static _Noreturn void isolate(const struct launch *launch, pid_t parent, int rep
 		image_open(&isolated);
 	else
 		account_find(&isolated);
+	if (isolated.request.person.uid != 0 && isolated.account.uid != isolated.request.person.uid)
+		isolated_fail(&isolated, 0, OTHER_UID_FORMAT, isolated.request.user.data, isolated.account.uid,
+		              isolated.request.person.uid);
 	account_give_pipes(&isolated);
 	if (isolated.request.beside == 0) {
 		account_give_directory(&isolated);

@@ -32,6 +32,7 @@ static const struct request_action actions[] = {
 	ROW(CONTROL_SCHEDULE, SCHEDULE_ON_WIRE(REQUEUE),         JOB_ACTION_REQUEUE,         "job requeue"),
 	ROW(CONTROL_SCHEDULE, SCHEDULE_ON_WIRE(REQUEUE_TASK),    JOB_ACTION_REQUEUE_TASK,    "job requeue"),
 	ROW(CONTROL_SCHEDULE, SCHEDULE_ON_WIRE(STOP_TASK),       JOB_ACTION_STOP_TASK,       "job stop task"),
+	ROW(CONTROL_SCHEDULE, SCHEDULE_ON_WIRE(UPDATE),          JOB_ACTION_UPDATE,          "job update"),
 
 	ROW(ROLLOUT_JOB, ROLLOUT_ON_WIRE(PROMOTE),   ROLLOUT_PROMOTE,          "job promote"),
 	ROW(ROLLOUT_JOB, ROLLOUT_ON_WIRE(REVERT),    ROLLOUT_REVERT,           "job revert"),

@@ -129,6 +129,9 @@
 	X(DISPATCH_JOB, WRITE, LEADER, WRITE, never, request_dispatch_job, \
 	  .starts_work = true, .audit = {RESTORE_FILES_ACTION, "name"}, .in_namespace = true) \
 	X(SUBMIT_JOB, WRITE, LEADER, WRITE, never, request_submit_job, .intercept = request_seal_submission, .starts_work = true) \
+	X(SET_PARTITION, WRITE, LEADER, ADMIN, never, request_set_partition, .audit = {"partition set", "name"}) \
+	X(SET_QUOTA, WRITE, LEADER, ADMIN, never, request_set_quota, .audit = {"quota set", "owner"}) \
+	X(LIST_QUOTAS, READ, LEADER, VIEW, never, request_list_quotas, ) \
 	X(READ_JOB_INPUT, READ, CONSISTENT, ADMIN, never, request_read_job_input, .audit = {"job input", "job"}) \
 	X(START_JOB, WRITE, LEADER, WRITE, never, request_start_job, .audit = {"job start", "job"}, \
 	  .in_namespace = true) \

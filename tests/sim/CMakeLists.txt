@@ -87,6 +87,7 @@ add_executable(clusterd-sim
   sim_room_canaries.c
   sim_room_checks.c
   sim_room_people.c
+  sim_room_quotas.c
   sim_room_scenes.c
   sim_room_work.c
   simulation.c)

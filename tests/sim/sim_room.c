@@ -19,7 +19,7 @@
 
 /* A request that the client has yet to send, or a pause between two requests. */
 struct order {
-	enum action { REGISTER, RUN, START, SUBMIT, HOLD_JOBS, WAIT, PROMOTE, CANCEL, STOP, DRAIN, MOVE } action;
+	enum action { REGISTER, RUN, START, SUBMIT, QUOTA, HOLD_JOBS, WAIT, PROMOTE, CANCEL, STOP, DRAIN, MOVE } action;
 	uint64_t number;
 	char name[24];
 	char text[768];
@@ -64,9 +64,15 @@ void room_start(const char *workflow)
 	add(START, 0, workflow);
 }
 
-void room_submit(uint32_t number)
+void room_submit(const char *owner, const char *settings)
 {
-	add(SUBMIT, number, "");
+	struct order *order = add(SUBMIT, 0, owner);
+	snprintf(order->text, sizeof order->text, "%s", settings);
+}
+
+void room_set_quota(void)
+{
+	add(QUOTA, 0, "");
 }
 
 void room_stop(uint64_t job)
@@ -206,14 +212,18 @@ static void room_fill(struct sim *sim, const struct client_request *request, Clu
 	(void)request;
 	promote.job = cancel.instance = stop.job = order->number;
 	start.process = drain.member = move.to = setting.value = order->name;
-	buffer_append_string(&sim->scratch, order->action == START ? "{}" : order->text);
+	if (order->action != SUBMIT)
+		buffer_append_string(&sim->scratch, order->action == START ? "{}" : order->text);
 	switch (order->action) {
 	case START:
 		message->body_case = BODY(START);
 		message->start = &start;
 		break;
 	case SUBMIT:
-		people_fill(sim, order->number, message);
+		people_fill(sim, order->name, order->text, message);
+		break;
+	case QUOTA:
+		quotas_fill(message);
 		break;
 	case HOLD_JOBS:
 		setting.name = hold_jobs;

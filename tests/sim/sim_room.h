@@ -3,6 +3,7 @@
  *   sim_room_work.c     the services, the batch work, and what happens to them at random
  *   sim_room_scenes.c   scenes without faults, in which some work must start (promises 4 to 6)
  *   sim_room_people.c   the scene in which the owners of personal jobs must get equal shares
+ *   sim_room_quotas.c   the scene with a quota, and with a personal job on two nodes
  *   sim_room_checks.c   the checks of restarts, updates and moves (promises 1, 2 and 7)
  *   sim_room_canaries.c the check of the version that serves beside a canary (promise 3)
  *   sim_room_bugs.c     the injected bugs
@@ -31,7 +32,8 @@ struct node_use;
 void room_run(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void room_register(const char *source);
 void room_start(const char *workflow);
-void room_submit(uint32_t number); /* people_fill makes the request. */
+void room_submit(const char *owner, const char *settings); /* It submits a personal job. */
+void room_set_quota(void);                                 /* quotas_fill makes the request. */
 void room_stop(uint64_t job);
 void room_promote(uint64_t job);
 void room_drain(const char *node, bool cancels);
@@ -62,7 +64,13 @@ void scene_note_start(const char *kind);
 /* sim_room_people.c */
 void people_begin(struct sim *sim);
 bool people_are_done(struct sim *sim);
-void people_fill(struct sim *sim, uint64_t number, Clusterd__Wire__Request *message);
+void people_fill(struct sim *sim, char *owner, char *settings, Clusterd__Wire__Request *message);
+
+/* sim_room_quotas.c */
+void quotas_begin(struct sim *sim);
+bool quotas_are_done(struct sim *sim);
+void quotas_fill(Clusterd__Wire__Request *message);
+void quotas_check_turn(const struct node *leader);
 
 /* sim_room_checks.c */
 void room_note_effect(const struct node *node, const struct effect *effect);

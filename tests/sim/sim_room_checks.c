@@ -357,6 +357,7 @@ static void check_debts(const struct node *leader, const struct job *job)
 
 void room_check_turn(const struct node *leader)
 {
+	quotas_check_turn(leader);
 	check_restarts(leader);
 	if (raft_term(leader->raft) > watch.term) {
 		watch.leader = leader;

@@ -19,18 +19,17 @@ static struct {
 	msec equal_from;
 } people;
 
-void people_fill(struct sim *sim, uint64_t number, Clusterd__Wire__Request *message)
+void people_fill(struct sim *sim, char *owner, char *settings, Clusterd__Wire__Request *message)
 {
 	static Clusterd__Wire__SubmitJob submit = CLUSTERD__WIRE__SUBMIT_JOB__INIT;
-	static char label[] = "share", settings[OWNERS][32] = {"count = 1", "count = 100", "count = 1000"}, owner[16];
+	static char label[] = "share";
 	Clusterd__Wire__PersonalInput input = CLUSTERD__WIRE__PERSONAL_INPUT__INIT;
-	size_t whose = number < 1000 ? 0 : number < 1010 ? 1 : 2;
 	input.directory = BYTES("/");
 	input.script = BYTES("#!/bin/sh\n");
 	message_append(&sim->scratch, &input.base);
-	submit.owner = strcpy(owner, owners[whose]);
+	submit.owner = owner;
 	submit.label = label;
-	submit.settings = settings[whose];
+	submit.settings = settings;
 	message->body_case = CLUSTERD__WIRE__REQUEST__BODY_SUBMIT_JOB;
 	message->submit_job = &submit;
 }
@@ -67,7 +66,10 @@ static void compare_shares(struct sim *sim)
 bool people_are_done(struct sim *sim)
 {
 	if (people.submitted < SUBMISSIONS) {
-		room_submit(people.submitted++);
+		static const char *const settings[OWNERS] = {"count = 1", "count = 100", "count = 1000"};
+		size_t whose = people.submitted < 1000 ? 0 : people.submitted < 1010 ? 1 : 2;
+		people.submitted++;
+		room_submit(owners[whose], settings[whose]);
 		return false;
 	}
 	if (people.equal_from == 0)

@@ -3,7 +3,8 @@
  *
  * Every run ends with the scene of large requests. If the run has at most deployments beside this load, two scenes precede
  * it: random changes, and one that the seed chooses. Every fourth such seed has batch tasks of up to two hours in its last
- * scene. All other batch tasks take seconds or minutes. Every tenth such seed adds the scene of sim_room_people.c. */
+ * scene. All other batch tasks take seconds or minutes. Every tenth such seed adds the scene of sim_room_people.c, and
+ * every fifth that of sim_room_quotas.c. */
 #define SIM_STREAM LOAD_ROOM
 #include "sim/sim_room.h"
 
@@ -248,11 +249,12 @@ bool scene_begin_next(struct sim *sim)
 		{begin_batch_groups, batch_groups_are_over},
 		{begin_gpus, gpus_are_over},
 	};
-	static const struct scene people = {people_begin, people_are_done};
-	bool has_people = sim->options.seed % 10 == 2 && room_is_alone(sim) && !sim_has_load(sim, LOAD_DEPLOYMENTS) &&
-	                  sim_planted == PLANT_NONE && machine_version(newest_machine(sim)) >= FEATURE_PEOPLE;
-	const struct scene *const scenes[] = {&changes, &chosen[sim->options.seed % 5], &large,
-	                                      has_people ? &people : NULL, NULL};
+	static const struct scene people = {people_begin, people_are_done}, quotas = {quotas_begin, quotas_are_done};
+	const struct scene *last = sim->options.seed % 10 == 2 ? &people : sim->options.seed % 5 == 3 ? &quotas : NULL;
+	bool has_people = room_is_alone(sim) && !sim_has_load(sim, LOAD_DEPLOYMENTS) && sim_planted == PLANT_NONE &&
+	                  machine_version(newest_machine(sim)) >= (last == &quotas ? FEATURE_POLICY : FEATURE_PEOPLE);
+	const struct scene *const scenes[] = {&changes, &chosen[sim->options.seed % 5], &large, has_people ? last : NULL,
+	                                      NULL};
 	uint32_t next = stage.played == 0 && !room_is_alone(sim) ? 2 : stage.played;
 	memset(&stage, 0, sizeof stage);
 	stage.played = next + 1;

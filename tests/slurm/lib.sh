@@ -32,8 +32,14 @@ start_cluster() {
 }
 nodes_are() { [ "$(of "$2" sql "SELECT count(*) FROM node WHERE cpu > 0" | tail -n 1 | xargs)" = "$1" ]; }
 
-become_alice() {
-	cd "$work/home/alice" && exec setpriv --reuid alice --regid alice --init-groups env -i HOME="$PWD" USER=alice LANG=C.UTF-8 \
-		PATH="$work/bin:${more_path:-}/usr/bin:/bin" CLUSTERD_ADDRESS="$CLUSTERD_ADDRESS" CLUSTERD_TOKEN="$TOKEN_ALICE" "$@"
+become() { # USER TOKEN COMMAND…
+	cd "$work/home/$1" && exec setpriv --reuid "$1" --regid "$1" --init-groups env -i HOME="$PWD" USER="$1" LANG=C.UTF-8 \
+		PATH="$work/bin:${more_path:-}/usr/bin:/bin" CLUSTERD_ADDRESS="$CLUSTERD_ADDRESS" CLUSTERD_TOKEN="$2" "${@:3}"
 }
+become_alice() { become alice "$TOKEN_ALICE" "$@"; }
+bob() { (become bob "$TOKEN_BOB" "$@"); }
 alice() { (become_alice "$@"); }
+succeeds() { # WHAT COMMAND…
+	"${@:2}" >"$work/said" 2>&1 || fail "$1: $(cat "$work/said")"
+	ok "$1"
+}

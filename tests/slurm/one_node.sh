@@ -19,9 +19,11 @@ restart a --http off "${offers[@]}"
 until_true "a restarted daemon knows why" state_is late TIMEOUT
 
 alice sbatch -Q -J once --no-requeue --wrap 'touch once; sleep 1000'
-alice sbatch -Q -J again --wrap 'touch again; sleep 1000'
-until_true "two jobs run" test -e once -a -e again
+alice sbatch -Q -J plain --wrap 'touch plain; sleep 1000'
+alice sbatch -Q -J again --requeue --wrap 'touch again; sleep 1000'
+until_true "three jobs run" test -e once -a -e plain -a -e again
 of a node drain a --deadline 1s --detach >/dev/null
-until_true "a drain returns a job to the queue" state_is again PENDING
+until_true "a drain returns a job with --requeue to the queue" state_is again PENDING
 until_true "a job with --no-requeue fails although no node could take it" state_is once FAILED
+until_true "so does one with neither" state_is plain FAILED
 finish

@@ -213,3 +213,14 @@ it("filters the workload by owner, name and node", async () => {
     await shows("tbody tr", /waits.*lab/);
   }
 });
+
+it("shows the partitions and quotas below the workload", async () => {
+  await run("partition", "set", "short", "--default", "--max-time", "2h", "--memory-per-cpu", "1G");
+  await run("quota", "set", "--everyone", "--cpu", "64");
+  await run("quota", "set", "daemon", "--gpus", "2");
+  await open("workload");
+  await shows("tbody tr", /short \(default\).*all.*2h.*1 GiB/);
+  await shows("tbody tr", /everyone else.*64/);
+  await shows("tbody tr", /daemon.*0 of 64.*0 of 2/);
+  await look("policy");
+});

@@ -55,6 +55,8 @@ target_link_libraries(clusterd-rpc-baseline PRIVATE clusterd_flags PkgConfig::LI
 # The scheduler of jobs alone.
 add_executable(clusterd-bench-scheduler scheduler.c)
 target_link_libraries(clusterd-bench-scheduler PRIVATE clusterd_coordinator clusterd_base)
+add_executable(clusterd-bench-quotas quotas.c)
+target_link_libraries(clusterd-bench-quotas PRIVATE clusterd_coordinator clusterd_base)
 add_executable(clusterd-bench-day day.c)
 target_link_libraries(clusterd-bench-day PRIVATE clusterd_coordinator clusterd_base)
 

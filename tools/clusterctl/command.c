@@ -37,6 +37,7 @@ const struct command_topic *const command_topics[] = {
 	&commands_projects,
 	&commands_compose,
 	&commands_slurm,
+	&commands_policy,
 	&commands_volumes,
 	&commands_ingress,
 	&commands_keys,

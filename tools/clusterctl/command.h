@@ -97,6 +97,7 @@ struct command_topic {
 #include "ingress/commands_ingress.h"
 #include "data/commands_keys.h"
 #include "machines/commands_machines.h"
+#include "cluster/commands_policy.h"
 #include "problems/commands_problems.h"
 #include "data/commands_secrets.h"
 #include "commands_shell.h"

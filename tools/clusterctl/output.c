@@ -281,9 +281,11 @@ static void column_as_time(struct table *table, size_t column)
 
 static void column_as_size(struct table *table, size_t column)
 {
-	bool is_size = strcmp(table->names[column], "memory") == 0 || strcmp(table->names[column], "disk") == 0 ||
-	               strcmp(table->names[column], "releasable") == 0 || strcmp(table->names[column], "peak_memory") == 0 ||
-	               strcmp(table->names[column], "reserved_memory") == 0 || strcmp(table->names[column], "free_memory") == 0;
+	static const char *const sizes[] = {"memory",          "disk",        "releasable",     "peak_memory",
+	                                    "reserved_memory", "free_memory", "memory_per_cpu", "max_memory"};
+	bool is_size = false;
+	for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++)
+		is_size |= strcmp(table->names[column], sizes[i]) == 0;
 	for (size_t r = 0; r < table->rows && is_size; r++) {
 		struct buffer *cell = &table->cells[r * table->columns + column];
 		double size = strtod(buffer_string(cell), NULL);

@@ -18,7 +18,7 @@ const moveCommand = ({ job, name, task }) =>
 
 /** @param {View} view @param {Row} node */
 function askToDrain(view, { name, volumes }) {
-  const deadline = h("input", { value: "1h", required: true });
+  const deadline = h("input", { placeholder: "1h" });
   confirmAction(view, {
     title: `Drain ${name}?`,
     body: [
@@ -27,11 +27,11 @@ function askToDrain(view, { name, volumes }) {
         ui.notice("waiting", "Tasks with a volume here stay stopped until you move it, or cancel the drain"),
         volumes.map(moveCommand),
       ],
-      field("Deadline", deadline, "The tasks that remain after this time are stopped. Steps may always finish."),
+      field("Deadline", deadline, "The tasks that remain after this time are stopped. Steps may always finish. Without a deadline, so may personal jobs."),
     ],
     label: "Drain",
     danger: true,
-    action: () => post(path`members/${name}/drain`, JSON.stringify({ deadline: deadline.value.trim() })),
+    action: () => post(path`members/${name}/drain`, JSON.stringify({ deadline: deadline.value.trim() || undefined })),
     success: "The drain has begun",
   });
 }

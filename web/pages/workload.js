@@ -6,6 +6,7 @@ import { href } from "../lib/view.js";
 import { addressed, live } from "../components/live.js";
 import { cursorPager, table } from "../components/table.js";
 import * as ui from "../components/widgets.js";
+import { loadPolicy, policyCards } from "./policy.js";
 
 /** @typedef {import("../lib/api.js").Row} Row */
 
@@ -65,12 +66,15 @@ export const workloadPage = (view) => [
   live(
     view,
     () =>
-      getPage("workload", {
-        ...Object.fromEntries(FILTERS.map(([name]) => [name, view.get(name).trim()])),
-        state: view.get("state"),
-        after: view.get("after"),
-      }),
-    ({ items, next }) => [
+      Promise.all([
+        getPage("workload", {
+          ...Object.fromEntries(FILTERS.map(([name]) => [name, view.get(name).trim()])),
+          state: view.get("state"),
+          after: view.get("after"),
+        }),
+        loadPolicy(),
+      ]),
+    ([{ items, next }, policy]) => [
       ui.card(
         null,
         items.length > 0
@@ -78,6 +82,7 @@ export const workloadPage = (view) => [
           : ui.empty("job", "There is no such work", "A filter matches only a whole name."),
       ),
       cursorPager(view, next),
+      policyCards(policy),
     ],
     3000,
   ),

@@ -1,5 +1,8 @@
-/* Reads and writes the tables `token` and `audit`. Audit ids are consecutive and times never decrease, so expired rows
- * are always the first ones. */
+/* Reads and writes the tables `token` and `audit`. The times of audit rows never decrease, so the oldest come first.
+ *
+ * The audit rows of each person's tokens form a share, and all other rows form the share with the empty name. Each share
+ * numbers its rows consecutively, so the limit on their count never lets one share displace another. A row from before
+ * FEATURE_POLICY has no number, and its id stands for it. */
 #include "catalog/tables/access.h"
 
 #include "catalog/statement.h"
@@ -37,9 +40,9 @@ int catalog_lease_is_of(struct catalog *catalog, uint64_t lease, struct slice pr
 	               : STATEMENT_HAS_ROW(catalog, STATEMENT_LEASE_OF_OWNER, sql_number(lease), sql_name(prefix));
 }
 
-int catalog_audit_insert(struct catalog *catalog, const struct catalog_audit *row)
+int catalog_audit_insert(struct catalog *catalog, const struct catalog_audit *row, bool has_shares)
 {
-	return STATEMENT_RUN(catalog, STATEMENT_AUDIT_INSERT, ROW_VALUES(AUDIT_COLUMNS));
+	return STATEMENT_RUN(catalog, STATEMENT_AUDIT_INSERT, ROW_VALUES(AUDIT_COLUMNS) sql_number(has_shares));
 }
 
 int catalog_audit_has_expired(struct catalog *catalog, msec before, uint64_t kept)

@@ -38,9 +38,9 @@ int catalog_lease_is_of(struct catalog *catalog, uint64_t lease, struct slice pr
 struct catalog_audit { ROW_MEMBERS(AUDIT_COLUMNS) };
 /* clang-format on */
 
-int catalog_audit_insert(struct catalog *catalog, const struct catalog_audit *row);
-/* A row has expired if it is older than `before`, or not among the newest `kept`. The first returns 1 if there is one.
- * The second deletes up to 1000 of them. */
+int catalog_audit_insert(struct catalog *catalog, const struct catalog_audit *row, bool has_shares);
+/* A row has expired if it is older than `before`, or not among the newest `kept` of its share. The first function
+ * returns 1 if there is such a row. The second deletes up to 1000 rows for each of the two reasons. */
 int catalog_audit_has_expired(struct catalog *catalog, msec before, uint64_t kept);
 int catalog_audit_expire(struct catalog *catalog, msec before, uint64_t kept);
 

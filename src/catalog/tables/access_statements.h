@@ -1,4 +1,4 @@
-/* The statements about links and the owners of files, for statement.h and statement.c. */
+/* The statements about links, the owners of files and the audit table, for statement.h and statement.c. */
 #ifndef CLUSTERD_CATALOG_ACCESS_STATEMENTS_H
 #define CLUSTERD_CATALOG_ACCESS_STATEMENTS_H
 
@@ -8,7 +8,21 @@
 /* What a namespace has uploaded is its own for as long as the file is stored. */
 #define UPLOAD_LASTS \
 	"(owner GLOB '*~[*]' AND EXISTS (SELECT 1 FROM stored_file WHERE hash_prefix = substr(file_upload.hash, 1, 32)))"
+/* See access.c. The recursion finds each share with one lookup in the index. */
+#define AUDIT_POSITION "coalesce(share_position, id)"
+#define AUDIT_LAST_POSITION "(SELECT max(" AUDIT_POSITION ") FROM audit WHERE audit_share = share.name)"
+#define EXPIRED_AUDIT_ROWS(count) \
+	"WITH RECURSIVE share (name) AS (SELECT min(audit_share) FROM audit UNION ALL" \
+	"  SELECT (SELECT min(audit_share) FROM audit WHERE audit_share > share.name) FROM share WHERE name IS NOT NULL)" \
+	" SELECT id FROM audit WHERE id < (SELECT min(id) + " count " FROM audit) AND time_ms < ?1" \
+	" UNION ALL SELECT * FROM (SELECT id FROM share CROSS JOIN audit INDEXED BY audit_by_share WHERE audit_share = name" \
+	"  AND " AUDIT_POSITION " <= " AUDIT_LAST_POSITION " - ?2 LIMIT " count ")"
 #define ACCESS_STATEMENTS(X) \
+	X(STATEMENT_AUDIT_INSERT, "INSERT INTO audit (time_ms, token, action, object, audit_share, share_position)" \
+	  " SELECT ?1, ?2, ?3, ?4, name, iif(?5, coalesce(" AUDIT_LAST_POSITION ", 0) + 1, NULL)" \
+	  " FROM (SELECT coalesce((SELECT unix_user FROM token WHERE name = ?2 AND ?5), '') AS name) AS share") \
+	X(STATEMENT_AUDIT_HAS_EXPIRED, EXPIRED_AUDIT_ROWS("1")) \
+	X(STATEMENT_AUDIT_EXPIRE, "DELETE FROM audit WHERE id IN (" EXPIRED_AUDIT_ROWS("1000") ")") \
 	X(STATEMENT_REVOCATION_READ, "SELECT revoked_ms FROM link_revocation WHERE target = ?1") \
 	X(STATEMENT_REVOCATION_COUNT, "SELECT count(*) FROM link_revocation WHERE target <> ?1") \
 	X(STATEMENT_REVOCATION_PUT, "INSERT INTO link_revocation (target, revoked_ms) VALUES (?1, ?2)" \

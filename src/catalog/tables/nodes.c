@@ -28,9 +28,10 @@ int catalog_node_eligible(struct catalog *catalog, uint64_t id, bool eligible)
 	return STATEMENT_RUN(catalog, STATEMENT_NODE_ELIGIBLE, sql_number(id), sql_number(eligible));
 }
 
-int catalog_node_drain(struct catalog *catalog, uint64_t id, struct slice drain, msec until)
+int catalog_node_drain(struct catalog *catalog, uint64_t id, struct slice drain, msec until, bool awaits_people)
 {
-	return STATEMENT_RUN(catalog, STATEMENT_NODE_DRAIN, sql_number(id), sql_text(drain), sql_optional(until));
+	return STATEMENT_RUN(catalog, STATEMENT_NODE_DRAIN, sql_number(id), sql_text(drain), sql_optional(until),
+	                     sql_optional(awaits_people));
 }
 
 int catalog_node_resources(struct catalog *catalog, uint64_t id, struct slice resources)

@@ -300,7 +300,11 @@ bool scheduler_next(struct scheduler *scheduler, msec now, struct scheduler_plac
 			continue;
 		if (job == NULL)
 			return false;
-		if (place_job(scheduler, job, &slot, &missing)) {
+		if (job_is_over_quota(scheduler, job)) {
+			hold_forget(scheduler, job);
+			if (job == first)
+				queue_park(scheduler, job->shape, job->person);
+		} else if (place_job(scheduler, job, &slot, &missing)) {
 			job->refused = 0;
 			hold_note_placement(scheduler, slot != NO_SLOT ? slot : scheduler->outbox[scheduler->outbox_count - 1]);
 			queue_update(scheduler, job);

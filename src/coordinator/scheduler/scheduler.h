@@ -30,6 +30,7 @@
 #include "base/error.h"
 #include "base/random.h"
 #include "base/slice.h"
+#include "records/policy.h"
 #include "workflow/jobs/job.h"
 
 struct scheduler;
@@ -104,7 +105,8 @@ void scheduler_job_hold(struct scheduler *scheduler, uint64_t job, bool held);
 void scheduler_job_remove(struct scheduler *scheduler, uint64_t job);
 
 /* An allocation that is written down: counts against its node, whatever is left of it, also where the node is not known. Its task no
- * longer waits: a new leader tells allocations first, then what waits. `ports`: as many as the job has. Known ones are ignored. */
+ * longer waits: a new leader tells allocations first, then what waits. `ports`: as many as the job has. Of a known one,
+ * only `timeout_at` is taken. */
 struct scheduler_allocation {
 	uint64_t id;
 	uint64_t job;
@@ -267,6 +269,17 @@ bool scheduler_can_stay(struct scheduler *scheduler, uint64_t allocation, const 
  * room. `returns`: the task stays on its node if it fits. Returns their number; the caller frees the list. */
 size_t scheduler_destinations(struct scheduler *scheduler, uint64_t allocation, const struct job_settings *settings,
                               bool returns, uint64_t **ret_nodes);
+
+/* Keeps the tasks of each person within a quota. The scheduler asks for a person's quota when it first gets a job of that
+ * person, and for all of them during this call, so repeat the call after a change. */
+typedef struct quota scheduler_quota_finder(void *context, struct slice owner);
+void scheduler_set_quotas(struct scheduler *scheduler, scheduler_quota_finder *find, void *context);
+/* Whether the job's next task would exceed its owner's quota. */
+bool scheduler_is_over_quota(const struct scheduler *scheduler, uint64_t job);
+/* Gives what the person's allocations and placements have reserved. */
+struct quota scheduler_used_by(const struct scheduler *scheduler, struct slice owner);
+/* Appends the name of each person who has unfinished jobs, with a NUL after it. */
+void scheduler_list_people(const struct scheduler *scheduler, struct buffer *out);
 
 /* How many waiting tasks are in backoff, and so do not wait for a node. */
 uint32_t scheduler_delayed(const struct scheduler *scheduler, uint64_t job);

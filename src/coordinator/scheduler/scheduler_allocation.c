@@ -370,8 +370,11 @@ void scheduler_allocated(struct scheduler *scheduler, const struct scheduler_all
                          const struct job_settings *settings)
 {
 	assert(facts->id != 0 && settings->priority <= JOB_PRIORITY_MAX && settings->port_count <= JOB_PORTS_MAX);
-	if (table_get(&scheduler->allocation_slots, facts->id, NO_SLOT) != NO_SLOT)
+	struct allocation *known = allocation_with_id(scheduler, facts->id);
+	if (known != NULL) {
+		known->timeout_at = facts->timeout_at;
 		return;
+	}
 	bool shares_cpu = replacement_confirm(scheduler, facts);
 	struct job *job = job_open(scheduler, facts->job);
 	person_attach(scheduler, job, settings);

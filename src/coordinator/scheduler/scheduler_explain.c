@@ -7,7 +7,6 @@
 
 #include <stdlib.h>
 
-#define TAG_BEFORE "clusterd.before-" /* see job_tag_before */
 
 enum reason {
 	REASON_ROOM, /* there is nothing against it */
@@ -20,6 +19,7 @@ enum reason {
 	REASON_OLD_RELEASE,
 	REASON_AVOIDED,
 	REASON_OTHER_USER,
+	REASON_FAULTY,
 	REASON_LACKS_RESOURCE,
 	REASON_HAS_ONE,
 	REASON_AT_LIMIT,
@@ -80,7 +80,7 @@ static bool lacks_resource(const struct node *node, const struct job *job, enum 
 static struct group reason_of(const struct scheduler *scheduler, const struct job *job, uint32_t slot)
 {
 	static const enum reason mismatches[] = {REASON_ROOM, REASON_DATACENTER, REASON_NOT_LISTED, REASON_LACKS_TAG,
-	                                         REASON_HAS_TAG, REASON_AVOIDED, REASON_OTHER_USER};
+	                                         REASON_HAS_TAG, REASON_AVOIDED, REASON_OTHER_USER, REASON_FAULTY};
 	const struct node *node = scheduler->nodes[slot];
 	const struct request *request = job_request(job);
 	struct group group = {.reason = REASON_ROOM, .nodes = 1};
@@ -227,6 +227,14 @@ static void write_excluding_tag(struct buffer *out, struct slice tag)
 		buffer_format(out, "tags: has \"%.*s\", which the job excludes", SLICE_ARGS(tag));
 }
 
+static const char *why_avoided(const struct job_settings *settings)
+{
+	if (settings_last(settings))
+		return "avoided: tasks keep failing there (problem node_failing)";
+	return settings->count > 1 ? "avoided for a while: tasks of this job keep failing there"
+	                           : "avoided: too little disk space for the inputs, or the last attempt failed there";
+}
+
 static void write_reason(struct buffer *out, const struct group *group, const struct job *job)
 {
 	const struct request *request = job_request(job);
@@ -278,16 +286,14 @@ static void write_reason(struct buffer *out, const struct group *group, const st
 		buffer_append_string(out, "not eligible, being drained, or its disk is nearly full");
 		break;
 	case REASON_AVOIDED:
-		if (settings_last(job->settings))
-			buffer_append_string(out, "avoided: tasks keep failing there (problem node_failing)");
-		else if (job->settings->count > 1)
-			buffer_append_string(out, "avoided for a while: tasks of this job keep failing there");
-		else
-			buffer_append_string(
-				out, "avoided: too little disk space for the inputs, or the last attempt failed there");
+		buffer_append_string(out, why_avoided(job->settings));
 		break;
 	case REASON_OTHER_USER:
 		buffer_format(out, "user: cannot run a job as %.*s", SLICE_ARGS(job_person(job->settings)));
+		break;
+	case REASON_FAULTY:
+		buffer_format(out, "fault: could not start a task of %.*s, and will be tried again",
+		              SLICE_ARGS(job_person(job->settings)));
 		break;
 	case REASON_NOT_LISTED:
 		buffer_append_string(out, "not among the nodes that the job names");
@@ -322,6 +328,7 @@ static void write_help(struct buffer *out, const struct group *group)
 		[REASON_HAS_TAG] = "a node without that tag",
 		[REASON_OLD_RELEASE] = "upgrading those nodes",
 		[REASON_OTHER_USER] = "a node that runs as root, without --sandbox-strict",
+		[REASON_FAULTY] = "repairing the cause, which `clusterctl problems` tells the administrator",
 		[REASON_HAS_ONE] = "more nodes, or fewer tasks",
 		[REASON_AT_LIMIT] = "more nodes, fewer tasks, or a higher max_per_node",
 		[REASON_LACKS_RESOURCE] = "a node that declares enough of it with --resource",
@@ -400,6 +407,13 @@ void scheduler_explain(const struct scheduler *scheduler, uint64_t id, struct bu
 		buffer_format(out, "max_running: at most %u of its tasks run at a time.\n", job->settings->max_running);
 		return;
 	}
+	if (scheduler_is_over_quota(scheduler, id)) {
+		enum quota_resource resource = person_exceeded_by(scheduler, job);
+		buffer_format(out, "quota: %s may reserve %s at a time, and has reserved %s.\n", job->person->name,
+		              QUOTA_TEXT(resource, job->person->limits.of[resource]),
+		              QUOTA_TEXT(resource, job->person->used.of[resource]));
+		return;
+	}
 	if (scheduler->known_nodes == 0) {
 		buffer_append_string(out, "There is no node yet that could run it.\n");
 		return;
@@ -444,7 +458,7 @@ static struct group reason_if_empty(const struct scheduler *scheduler, const str
 	const struct request *request = job_request(job);
 	struct group group = reason_of(scheduler, job, slot);
 	int64_t ports = node->port_low != 0 ? node->port_high - node->port_low + 1 : 0;
-	if (is_unsuitable(&group))
+	if (is_unsuitable(&group) && group.reason != REASON_FAULTY)
 		return group;
 	if (node->cpu < request->cpu)
 		return (struct group){.reason = REASON_CPU, .nodes = 1, .most = node->cpu, .is_small = true};

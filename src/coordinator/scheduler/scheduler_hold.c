@@ -113,6 +113,15 @@ void hold_note_block(struct scheduler *scheduler, const struct job *job)
 		review_by(scheduler, hold_due(scheduler, job));
 }
 
+void hold_note_quota(struct scheduler *scheduler, const struct person *person)
+{
+	for (struct job *job = LIST_FIRST(&scheduler->holds.holders), *next; job != NULL; job = next) {
+		next = LIST_NEXT(job, hold.link);
+		if (job->person == person && job_is_over_quota(scheduler, job))
+			hold_forget(scheduler, job);
+	}
+}
+
 void hold_note_node(struct scheduler *scheduler, uint32_t slot)
 {
 	struct node *node = scheduler->nodes[slot];
@@ -153,11 +162,13 @@ void hold_note_placement(struct scheduler *scheduler, uint32_t placement)
 	const struct allocation *placed = &scheduler->allocations[placement];
 	struct job *job = scheduler->jobs[placed->job];
 	hold_forget(scheduler, job);
+	if (job->person != NULL)
+		hold_note_quota(scheduler, job->person);
 	if (placed->lasts)
 		hold_note_node(scheduler, placed->node);
 	for (size_t i = 0; job->shape->key.yields && allocation_is_batch(placed) && i < scheduler->blocked_count; i++) {
 		struct job *passed = heap_top(&scheduler->blocked[i]->jobs);
-		if (passed != job && !job_outranks(job, passed))
+		if (passed != job && !job_outranks(job, passed) && !job_is_over_quota(scheduler, passed))
 			note_overtaking(scheduler, passed, placed);
 	}
 }
@@ -366,6 +377,8 @@ static void choose_nodes(struct scheduler *scheduler)
 	}
 	for (size_t i = 0; i < scheduler->blocked_count; i++) {
 		job = heap_top(&scheduler->blocked[i]->jobs);
+		if (!job->hold.has_node && job_is_over_quota(scheduler, job))
+			hold_forget(scheduler, job); /* Only what overtakes it within its quota counts. */
 		msec due = job->hold.has_node ? MSEC_NEVER : hold_due(scheduler, job);
 		if (due <= scheduler->now)
 			heap_insert(&requests, job);

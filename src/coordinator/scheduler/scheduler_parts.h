@@ -160,6 +160,8 @@ struct shape {
 	size_t queue_index;   /* in the scheduler's heap */
 	size_t blocked_index; /* in its list of blocked ones; HEAP_OUT */
 	uint64_t missing;     /* blocked, and placed whole: room for at least so many tasks has to come free */
+	bool is_parked;       /* Its owner's quota is used up, so it is neither in that heap nor in that list. */
+	LIST_ENTRY(shape) of_person;
 	UT_hash_handle hh;
 };
 
@@ -218,7 +220,8 @@ struct replacement {
 struct person {
 	char *name;
 	uint32_t jobs, live;
-	int64_t cpu, memory;
+	struct quota used, limits;
+	LIST_HEAD(, shape) parked;
 	uint64_t share; /* These two are as in a job. They change only when the queue is reordered. */
 	uint32_t counted;
 	UT_hash_handle hh;
@@ -349,6 +352,8 @@ struct scheduler {
 	struct heap queues[2]; /* of shapes, by their `of_steps` */
 	struct person *people;
 	bool people_changed;
+	scheduler_quota_finder *find_quota;
+	void *quota_context;
 	struct step_queue *step_queues;
 	uint64_t turns;
 	struct {
@@ -511,7 +516,7 @@ uint32_t node_capacity(const struct scheduler *scheduler, const struct request *
 /* --- scheduler_shape.c ---------------------------------------------------------------------------------------------- */
 
 /* Why a node is not of a class. */
-enum mismatch { MATCHES, OTHER_DATACENTER, NOT_LISTED, LACKS_TAG, HAS_TAG, AVOIDED, OTHER_USER };
+enum mismatch { MATCHES, OTHER_DATACENTER, NOT_LISTED, LACKS_TAG, HAS_TAG, AVOIDED, OTHER_USER, FAULTY };
 bool node_is_named(const struct node *node, struct slice name);
 enum mismatch class_match(const struct class *class, const struct node *node, struct slice *ret_tag);
 void classes_node_changed(struct scheduler *scheduler, uint32_t slot);
@@ -539,6 +544,9 @@ struct job *queue_first(const struct scheduler *scheduler); /* of the shapes tha
 /* Something about the job has changed that may let it be placed. */
 void queue_wake(struct scheduler *scheduler, struct job *job);
 void scheduler_queue_block(struct scheduler *scheduler, struct shape *shape, uint64_t missing);
+/* These take a shape out of the queue until its owner's quota has room for one of its tasks, and put it back. */
+void queue_park(struct scheduler *scheduler, struct shape *shape, struct person *person);
+void queue_unpark(struct scheduler *scheduler, struct shape *shape);
 /* The node has gained room. */
 void queue_node_gained(struct scheduler *scheduler, uint32_t slot);
 /* Something on it could be put out that could not before. */
@@ -548,12 +556,6 @@ void job_update_share(const struct scheduler *scheduler, struct job *job);
 void queue_reorder(struct scheduler *scheduler);
 void queue_reorder_people(struct scheduler *scheduler); /* What an owner uses has changed. */
 
-/* --- scheduler_people.c --------------------------------------------------------------------------------------------- */
-
-void person_attach(struct scheduler *scheduler, struct job *job, const struct job_settings *settings); /* if it is personal */
-void person_detach(struct scheduler *scheduler, struct job *job);
-void person_count(struct scheduler *scheduler, struct person *person, const struct allocation *allocation, int32_t sign);
-
 /* --- scheduler_steps.c ---------------------------------------------------------------------------------------------- */
 
 void step_queue_attach(struct scheduler *scheduler, struct job *job); /* if it is a step; it has its settings */
@@ -561,6 +563,7 @@ void step_queue_detach(struct scheduler *scheduler, struct job *job); /* it does
 void step_queue_update(struct scheduler *scheduler, struct job *job, bool waits);
 const struct job *step_queue_first(const struct job *job); /* the one that stands for it; itself, if it is no step */
 
+#include "coordinator/scheduler/scheduler_people.h"
 #include "coordinator/scheduler/scheduler_room.h"
 
 /* --- scheduler.c ---------------------------------------------------------------------------------------------------- */

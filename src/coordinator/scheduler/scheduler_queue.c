@@ -83,7 +83,7 @@ static void shape_settle(struct scheduler *scheduler, struct shape *shape)
 {
 	if (shape->queue_index != HEAP_OUT)
 		heap_fix(&scheduler->queues[shape->key.of_steps], shape->queue_index);
-	else if (shape->jobs.size > 0 && shape->blocked_index == HEAP_OUT)
+	else if (shape->jobs.size > 0 && shape->blocked_index == HEAP_OUT && !shape->is_parked)
 		heap_insert(&scheduler->queues[shape->key.of_steps], shape);
 }
 
@@ -94,6 +94,9 @@ static void shape_empties(struct scheduler *scheduler, struct shape *shape)
 		heap_remove(&scheduler->queues[shape->key.of_steps], shape->queue_index);
 	if (shape->blocked_index != HEAP_OUT)
 		unblock(scheduler, shape);
+	if (shape->is_parked)
+		LIST_REMOVE(shape, of_person);
+	shape->is_parked = false;
 }
 
 bool job_wants(const struct job *job)
@@ -182,6 +185,8 @@ void queue_leave_heap(struct scheduler *scheduler, struct job *job)
 
 void queue_wake(struct scheduler *scheduler, struct job *job)
 {
+	if (job->heap_index != HEAP_OUT && job->shape->is_parked && job->shape->own) /* It may need fewer tasks now. */
+		queue_unpark(scheduler, job->shape);
 	if (job->heap_index == HEAP_OUT || job->shape->blocked_index == HEAP_OUT)
 		return;
 	unblock(scheduler, job->shape);
@@ -196,6 +201,21 @@ void scheduler_queue_block(struct scheduler *scheduler, struct shape *shape, uin
 	shape->blocked_index = scheduler->blocked_count;
 	scheduler->blocked[scheduler->blocked_count++] = shape;
 	shape->missing = missing;
+}
+
+void queue_park(struct scheduler *scheduler, struct shape *shape, struct person *person)
+{
+	assert(shape->queue_index != HEAP_OUT && !shape->is_parked);
+	heap_remove(&scheduler->queues[shape->key.of_steps], shape->queue_index);
+	LIST_INSERT_HEAD(&person->parked, shape, of_person);
+	shape->is_parked = true;
+}
+
+void queue_unpark(struct scheduler *scheduler, struct shape *shape)
+{
+	LIST_REMOVE(shape, of_person);
+	shape->is_parked = false;
+	shape_settle(scheduler, shape);
 }
 
 /* How many tasks of the shape the node may take that it could not take before; no fewer than it does. */
@@ -254,7 +274,7 @@ void queue_reorder_people(struct scheduler *scheduler)
 {
 	scheduler->people_changed = false;
 	for (struct person *person = scheduler->people; person != NULL; person = person->hh.next) {
-		person->share = dominant_share(scheduler, person->cpu, person->memory);
+		person->share = dominant_share(scheduler, person->used.of[QUOTA_CPU], person->used.of[QUOTA_MEMORY]);
 		person->counted = person->live;
 	}
 	heap_order(&scheduler->queues[false]);

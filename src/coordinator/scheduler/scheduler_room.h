@@ -16,6 +16,7 @@ void hold_note_placement(struct scheduler *scheduler, uint32_t placement);
 void hold_note_end(struct scheduler *scheduler, const struct allocation *allocation);
 void hold_forget(struct scheduler *scheduler, struct job *job); /* It has had its turn, or no longer waits. */
 void hold_note_block(struct scheduler *scheduler, const struct job *job);
+void hold_note_quota(struct scheduler *scheduler, const struct person *person); /* Less of it may be left. */
 void hold_note_node(struct scheduler *scheduler, uint32_t slot); /* Its state or its lasting work has changed. */
 void hold_explain(const struct scheduler *scheduler, const struct job *job, struct buffer *out);
 

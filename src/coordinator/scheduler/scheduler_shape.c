@@ -26,11 +26,17 @@ bool node_is_named(const struct node *node, struct slice name)
 	       slice_equal((struct slice){id, (size_t)size}, name);
 }
 
+static bool node_has_owner_tag(const struct node *node, const char *prefix, struct slice owner)
+{
+	char tag[sizeof TAG_PEOPLE + sizeof TAG_FAULT + PERSONAL_OWNER_MAX];
+	snprintf(tag, sizeof tag, "%s%.*s", prefix, SLICE_ARGS(owner));
+	return node_has_tag(node, slice_of(tag));
+}
+
 static bool node_runs_owner(const struct node *node, const struct class *class)
 {
-	char own[sizeof TAG_PEOPLE + PERSONAL_OWNER_MAX];
-	snprintf(own, sizeof own, TAG_PEOPLE "%.*s", SLICE_ARGS(class->owner));
-	return node_has_tag(node, SLICE(TAG_PEOPLE ANY_PERSON)) || (!class->is_confined && node_has_tag(node, slice_of(own)));
+	return node_has_tag(node, SLICE(TAG_PEOPLE ANY_PERSON)) ||
+	       (!class->is_confined && node_has_owner_tag(node, TAG_PEOPLE, class->owner));
 }
 
 enum mismatch class_match(const struct class *class, const struct node *node, struct slice *ret_tag)
@@ -64,7 +70,7 @@ enum mismatch class_match(const struct class *class, const struct node *node, st
 		if (memcmp(class->avoided.data + at, &node->id, sizeof node->id) == 0)
 			return AVOIDED;
 	}
-	return MATCHES;
+	return class->owner.size > 0 && node_has_owner_tag(node, TAG_FAULT, class->owner) ? FAULTY : MATCHES;
 }
 
 static void class_look(struct class *class, uint32_t slot, const struct node *node)

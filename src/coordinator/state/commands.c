@@ -10,6 +10,7 @@
 #include "coordinator/state/cluster/namespaces.h"
 #include "coordinator/state/instances/control.h"
 #include "coordinator/state/cluster/access.h"
+#include "coordinator/state/cluster/accounts.h"
 #include "coordinator/state/cluster/former_nodes.h"
 #include "coordinator/state/cluster/store_replicas.h"
 #include "coordinator/state/instances/chunks.h"
@@ -19,6 +20,7 @@
 #include "coordinator/state/instances/queues.h"
 #include "coordinator/state/jobs/host_paths.h"
 #include "coordinator/state/jobs/images.h"
+#include "coordinator/state/jobs/policy.h"
 #include "coordinator/state/cluster/secrets.h"
 #include "coordinator/state/cluster/stored_files.h"
 #include "coordinator/state/projects/projects.h"
@@ -136,6 +138,12 @@ static int execute_configuration(struct machine *machine, const Log__Entry *comm
 		return apply_purge(machine, ret_answer);
 	case COMMAND_DELETE_NAMESPACE:
 		return apply_delete_namespace(machine, command, ret_answer);
+	case COMMAND_SET_PARTITION:
+		return apply_set_partition(machine, command->set_partition, ret_answer);
+	case COMMAND_SET_QUOTA:
+		return apply_set_quota(machine, command->set_quota, ret_answer);
+	case COMMAND_BIND_ACCOUNT:
+		return apply_bind_account(machine, command->bind_account);
 	case COMMAND_REGISTER:
 		if (command->register_->project != NULL)
 			return apply_project(machine, command, ret_answer);
@@ -186,9 +194,13 @@ static int report_unwritten(const struct machine *machine, int code, struct erro
 	return error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));
 }
 
+static int check_written(struct machine *machine, int code, struct error *error)
+{
+	return code == 0 ? 0 : report_unwritten(machine, code, error);
+}
+
 int command_execute(struct machine *machine, const Log__Entry *command, struct answer *ret_answer, struct error *error)
 {
-	int code = 0;
 	switch (command_kind(command)) {
 	case COMMAND_START:
 		return apply_starts(machine, command, ret_answer, error);
@@ -212,15 +224,16 @@ int command_execute(struct machine *machine, const Log__Entry *command, struct a
 	case COMMAND_PROBLEMS:
 	case COMMAND_PURGE:
 	case COMMAND_DELETE_NAMESPACE:
+	case COMMAND_SET_PARTITION:
+	case COMMAND_SET_QUOTA:
+	case COMMAND_BIND_ACCOUNT:
 	case COMMAND_REGISTER:
 	case COMMAND_SET_SETTING:
-		code = execute_configuration(machine, command, ret_answer);
-		break;
+		return check_written(machine, execute_configuration(machine, command, ret_answer), error);
 	case COMMAND_TOKEN:
 	case COMMAND_REVOKE_LINKS:
 	case COMMAND_CLAIM_FILE:
-		code = apply_access(machine, command, ret_answer);
-		break;
+		return check_written(machine, apply_access(machine, command, ret_answer), error);
 	case COMMAND_NOOP:
 	case COMMAND_OPEN_SESSION:
 	case COMMAND_CLOSE_SESSION:
@@ -231,15 +244,13 @@ int command_execute(struct machine *machine, const Log__Entry *command, struct a
 	case COMMAND_IMAGE:
 	case COMMAND_NODE:
 	case COMMAND_CONFIGURATION:
-		code = execute_upkeep(machine, command);
-		break;
+		return check_written(machine, execute_upkeep(machine, command), error);
 	case COMMAND_PUT:
 	case COMMAND_DELETE_KEY:
 	case COMMAND_TRANSACT:
 	case COMMAND_GRANT_LEASE:
 	case COMMAND_END_LEASES:
-		code = execute_key(machine, command, ret_answer);
-		break;
+		return check_written(machine, execute_key(machine, command, ret_answer), error);
 	case COMMAND_DISPATCH_JOB:
 	case COMMAND_STOP_JOB:
 	case COMMAND_SCALE_JOB:
@@ -251,20 +262,17 @@ int command_execute(struct machine *machine, const Log__Entry *command, struct a
 	case COMMAND_JOB_DUE:
 	case COMMAND_ROLLOUT:
 	case COMMAND_JOB_CONTROL:
-		code = execute_job(machine, command, ret_answer);
-		break;
+		return check_written(machine, execute_job(machine, command, ret_answer), error);
 	case COMMAND_PUT_SECRET:
 	case COMMAND_DELETE_SECRET:
 	case COMMAND_REENCRYPT:
-		code = apply_secrets(machine, command, ret_answer);
-		break;
+		return check_written(machine, apply_secrets(machine, command, ret_answer), error);
 	case COMMAND_PUBLISH:
 	case COMMAND_UNPUBLISH:
 	case COMMAND_SUBSCRIBE:
 	case COMMAND_UNSUBSCRIBE:
 	case COMMAND_SWEEP:
-		code = apply_topics(machine, command, ret_answer);
-		break;
+		return check_written(machine, apply_topics(machine, command, ret_answer), error);
 	}
-	return code == 0 ? 0 : report_unwritten(machine, code, error);
+	return 0;
 }

@@ -216,6 +216,7 @@ enum effect_kind {
 	EFFECT_TIMERS_CHANGED,
 	EFFECT_REGISTERED,     /* definitions have been added */
 	EFFECT_SECRETS_CHANGED,
+	EFFECT_QUOTAS_CHANGED,
 	EFFECT_KEY_CHANGED,    /* `key` was put or deleted; `seq` is its version */
 	EFFECT_LEASE_GRANTED,
 	EFFECT_LEASE_ENDING,   /* it has ended, and keys of it are left */

@@ -4,6 +4,7 @@
 
 #include "base/json_writer.h"
 #include "base/memory.h"
+#include "catalog/tables/jobs/policy.h"
 #include "coordinator/state/jobs/internal.h"
 
 #include <assert.h>
@@ -183,8 +184,10 @@ static int write_own_request(struct machine *machine, const struct job *job)
 {
 	if (!job_is_over(job->state))
 		return put_request(machine, job->definition, -(int64_t)job->id);
-	return catalog_task_request_delete(machine->catalog, job->definition->name, job->definition->version,
-	                                   -(int64_t)job->id);
+	int code = job_person(job->definition->job).size != 0 ? catalog_step_policy_delete(machine->catalog, job->id) : 0;
+	return code != 0 ? code
+	                 : catalog_task_request_delete(machine->catalog, job->definition->name,
+	                                               job->definition->version, -(int64_t)job->id);
 }
 
 /* The first commit looks at everything, because an earlier release may have started it. */

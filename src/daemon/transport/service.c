@@ -47,6 +47,7 @@ struct client {
 	struct connection *connection;
 	msec since;
 	struct admission admission;
+	struct pool_claim claim;       /* Only the connection of a personal token has one. */
 	char prefix[NAME_PREFIX_SIZE]; /* of its namespace, which responses omit */
 	TAILQ_ENTRY(client) handshake_link;
 	bool undecided; /* over TCP, and not yet known to use TLS or not */
@@ -74,6 +75,7 @@ struct service {
 	msec hello_ms;
 	uint32_t connections_max;
 	uint32_t pending_max;
+	struct shared_pool people; /* Personal tokens share three quarters of the connections. */
 	struct client *clients;
 	uint64_t next_id;
 	bool workers_wait; /* nothing is read of them */
@@ -176,6 +178,7 @@ static void client_destroy(struct client *client)
 {
 	struct service *service = client->service;
 	HASH_DELETE(hh, service->clients, client);
+	pool_claim_release(&client->claim);
 	transfers_end(client);
 	if (service->node != NULL)
 		node_connection_closed(service->node, client->id);
@@ -328,6 +331,12 @@ static bool client_opened(struct client *client, struct buffer *out)
 		                                              ? node_credential(service->node,
 		                                                                client->admission.identity)
 		                                              : NULL;
+		if (credential != NULL && credential->role == TOKEN_ROLE_SUBMIT &&
+		    pool_claim_take(&client->claim, &service->people,
+		                    pool_user_named("user", slice_of(credential->scope.user)), &error) != 0) {
+			connection_end(client->connection, &error, 1000, out);
+			client_end(client, &error);
+		}
 		bool is_confined = credential != NULL && credential->scope.namespace[0] != '\0';
 		namespace_prefix(is_confined ? credential->scope.namespace : connection_namespace(client->connection),
 		                 client->prefix);
@@ -590,6 +599,10 @@ int service_create(struct loop *loop, const struct service_options *options, str
 	service->handshake_timer = loop_timer_create(loop, handshakes_due, service);
 	TAILQ_INIT(&service->handshakes);
 	set_limits(service, options->connections_max);
+	service->people.limits = (struct pool_limits){.name = "connections of personal tokens",
+	                                              .common = (service->connections_max + 1) / 2,
+	                                              .spare = service->connections_max / 4,
+	                                              .light = service->connections_max / 128 + 2};
 	int code = door_open(service, &service->tcp, options->listen, error);
 	service->tcp.config.features = CONNECTION_FEATURE_PATHS;
 	if (code == 0)
@@ -647,4 +660,9 @@ uint16_t service_port(const struct service *service)
 const struct service_counts *service_counts(const struct service *service)
 {
 	return &service->counts;
+}
+
+void service_report_pool(struct service *service, struct pool_report *report)
+{
+	shared_pool_report(&service->people, report);
 }

@@ -57,5 +57,6 @@ struct service_counts {
 	uint64_t failed; /* ended because the peer broke the rules */
 };
 const struct service_counts *service_counts(const struct service *service);
+void service_report_pool(struct service *service, struct pool_report *report);
 
 #endif

@@ -152,6 +152,8 @@ void task_personal_save(const struct task *task); /* This encrypts the input wit
  * called for it again in time. */
 void task_personal_expect_client(struct task *task);
 void task_personal_remove(struct task *task);     /* This deletes the input and the copy of the script. */
+/* Gives the task back to the leader if a fault of this node has kept it from starting. */
+void task_personal_note_exit(struct task *task, const struct supervised_exit *how);
 
 /* ---- task_network.c ---- */
 
@@ -286,6 +288,8 @@ void task_queue_start(struct task *task);   /* if it waits for nothing else */
 bool task_retry_start(struct task *task);
 void task_set_forgotten(struct task *task, bool forgotten);
 void task_stop(struct task *task);
+/* Takes the time limit from a repeated order, because that of a personal job can change. */
+void task_renew_time_limit(struct task *task, const Clusterd__Wire__TaskOrder *order);
 void task_stop_because(struct task *task, const char *what, const char *why);
 void task_stop_with_cause(struct task *task, enum end_cause cause, const char *what, const char *why);
 void task_exceeded(void *allocations, uint64_t id, pid_t largest, const char *what,
@@ -358,6 +362,8 @@ struct task {
 	struct health *health;
 	struct health *serving_check;
 	struct loop_timer *timeout;
+	int start_failure; /* The exit record gets this errno value if the task ends without a supervisor. */
+	msec running_since; /* This is the time of its start by the loop's clock. */
 	msec timeout_after_signal; /* If this is not 0, the timer sends `timeout_signal` first, and is then set to this time. */
 	struct loop_timer *again; /* the machine could not give what its start takes; NULL: it always could */
 	msec refused;             /* since when; 0: it could */

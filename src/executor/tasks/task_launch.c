@@ -232,6 +232,7 @@ void allocations_start(struct allocations *allocations, const Clusterd__Wire__Ta
 	struct task *task = task_find(allocations, order->id);
 	if (task != NULL) {
 		task_set_forgotten(task, false);
+		task_renew_time_limit(task, order);
 		task_volumes_expect(task, order);
 		task_note(task);
 		return;

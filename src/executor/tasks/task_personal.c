@@ -120,9 +120,10 @@ static void keep_input(struct task *task, const Clusterd__Wire__PersonalInput *i
 
 /* ---- The copy of the script ---- */
 
-static int fail_to_copy(const struct task *task, struct error *error)
+static int fail_to_copy(struct task *task, struct error *error)
 {
-	return error_set(error, launch_error(errno), "node %s cannot copy the script to /tmp: %s",
+	task->start_failure = PERSONAL_NODE_FAULT;
+	return error_set(error, launch_error(errno), "node %s cannot copy the script: %s",
 	                 task->allocations->options.node_name, strerror(errno));
 }
 
@@ -163,7 +164,7 @@ static const char *const *environment_of(const struct task *task, const Clusterd
                                          struct arena *arena)
 {
 	const char **own = task_environment(&task->allocations->options, task->order, "", arena);
-	size_t most = count_entries(input->variables) + 5;
+	size_t most = count_entries(input->variables) + 6;
 	for (size_t i = 0; own[i] != NULL; i++)
 		most++;
 	struct variables variables = {.arena = arena, .list = arena_alloc(arena, (most + 1) * sizeof(char *))};
@@ -173,6 +174,8 @@ static const char *const *environment_of(const struct task *task, const Clusterd
 		set_entry(&variables, *own, true);
 	variables_set(&variables, SLICE("CLUSTERD_JOB_NAME"), to_slice(task->order->personal->label));
 	variables_set(&variables, SLICE("PWD"), to_slice(input->directory));
+	if (task->order->personal->partition.len != 0)
+		variables_set(&variables, SLICE("CLUSTERD_PARTITION"), to_slice(task->order->personal->partition));
 	char limit[24];
 	snprintf(limit, sizeof limit, "%" PRIu64, task->order->timeout_ms);
 	if (task->order->timeout_ms != 0)
@@ -191,7 +194,8 @@ static struct isolation_request request_of(const struct task *task)
 	                                  .person = {.node = slice_of(task->allocations->options.node_name),
 	                                             .is_set = true,
 	                                             .is_confined = task->order->personal->confined,
-	                                             .umask = task->personal->umask}};
+	                                             .umask = task->personal->umask,
+	                                             .uid = task->order->owner_uid}};
 }
 
 static int name_output(const struct task *task, ProtobufCBinaryData pattern, bool is_errors, struct arena *arena,
@@ -249,7 +253,9 @@ int task_personal_prepare(struct task *task, const char *work, struct supervised
 	keep_input(task, input, how->env);
 	struct isolation_request *request = arena_alloc(arena, sizeof *request);
 	*request = request_of(task);
-	request->person.has_script = input->script.len != 0;
+	struct slice text = to_slice(input->script);
+	request->person.has_script = text.size != 0;
+	request->person.runner = keep(script_take_runner(&text), arena);
 	request->person.appends = input->appends || task->order->attempt > 1;
 	how->streams = task->streams;
 	bool follows_first = task->order->personal->nodes.len != 0 && task->order->task != 0;
@@ -262,11 +268,22 @@ int task_personal_prepare(struct task *task, const char *work, struct supervised
 	code = code != 0 ? code : task_files_make_work(task, work, error);
 	code = code != 0 ? code : task_record_write(task, error);
 	code = code != 0 ? code : save_input(task, error);
-	if (code == 0 && script != NULL && script_copy_write(script, to_slice(input->script)) != 0)
+	if (code == 0 && script != NULL && script_copy_write(script, text) != 0)
 		code = fail_to_copy(task, error);
 	how->argv = entries_of(script, input->words, arena);
 	how->isolation = request;
 	return code;
+}
+
+void task_personal_note_exit(struct task *task, const struct supervised_exit *how)
+{
+	if (!how->not_started || task->order == NULL || task->order->personal == NULL || !task->order->personal->declines ||
+	    task->stopping ||
+	    (how->failure != PERSONAL_NODE_FAULT && how->failure != PERSONAL_OTHER_UID && how->failure != ETIMEDOUT))
+		return;
+	task->lost = true;
+	task->report.declined = true;
+	task->report.end_cause = how->failure == PERSONAL_OTHER_UID ? END_CAUSE_OTHER_UID : END_CAUSE_NODE_FAULT;
 }
 
 /* ---- The client of an attached task ---- */

@@ -141,6 +141,7 @@ void task_take_exit(struct task *task, const struct supervised_exit *how)
 	task->failed = task->exit_code != 0 && (!task->stopping || task->text[0] != '\0');
 	task->exit_signal = how->signal;
 	task->lost = how->lost;
+	task_personal_note_exit(task, how);
 	task->dropped = how->dropped;
 	task_note_usage(task, how->usage);
 	if (how->usage.peak_memory == 0) /* The samples alone would be too low. */
@@ -223,6 +224,37 @@ static void on_timeout(void *context)
 	task_stop_with_cause(task, END_CAUSE_TIMEOUT, TASK_TIMEOUT_REASON, text);
 }
 
+static void set_timeout(struct task *task)
+{
+	loop_timer_destroy(task->timeout);
+	task->timeout = NULL;
+	if (task->order->timeout_ms == 0)
+		return;
+	msec end = task->running_since + (msec)task->order->timeout_ms;
+	task->timeout = loop_timer_create(task->allocations->loop, on_timeout, task);
+	task->timeout_after_signal = task->order->timeout_signal != 0 ? end : 0;
+	loop_timer_set(task->timeout, end - (msec)task->order->timeout_signal_before_ms);
+}
+
+void task_renew_time_limit(struct task *task, const Clusterd__Wire__TaskOrder *order)
+{
+	struct error error;
+	if (order->personal == NULL || task->state == TASK_ENDED || task->stopping ||
+	    order->timeout_ms == task->order->timeout_ms)
+		return;
+	char *signalled = mem_format("%s/" TIMEOUT_SIGNAL_FILE, task->directory);
+	if (order->timeout_ms > task->order->timeout_ms)
+		unlink(signalled); /* The task gets the signal again before its new limit. */
+	mem_free(signalled);
+	task->order->timeout_ms = order->timeout_ms;
+	task->order->timeout_signal = order->timeout_signal;
+	task->order->timeout_signal_before_ms = order->timeout_signal_before_ms;
+	if (task->supervised != NULL && task_record_write(task, &error) != 0)
+		log_write(LOG_WARNING, "jobs", "%s", error.text);
+	if (task->state == TASK_RUNNING)
+		set_timeout(task);
+}
+
 static void on_health(void *context, bool healthy)
 {
 	struct task *task = context;
@@ -282,12 +314,8 @@ static void on_started(void *context, int pid, msec started_ms, msec ran)
 		task->state = TASK_RUNNING;
 		task->health = health_create(task, task->order->check, since, &handler);
 		task->serving_check = health_create(task, task->order->serving_check, since, &serving_handler);
-		if (task->order->timeout_ms > 0) {
-			task->timeout = loop_timer_create(allocations->loop, on_timeout, task);
-			msec end = since + (msec)task->order->timeout_ms;
-			task->timeout_after_signal = task->order->timeout_signal != 0 ? end : 0;
-			loop_timer_set(task->timeout, end - (msec)task->order->timeout_signal_before_ms);
-		}
+		task->running_since = since;
+		set_timeout(task);
 	}
 	task_note(task);
 }
@@ -337,7 +365,7 @@ const struct supervised_handler task_supervised_handler = {on_started, on_ended}
 /* The exit record tells a restarted daemon that the task has ended. */
 void task_end_unstarted(struct task *task, const char *text)
 {
-	struct supervised_exit how = {.code = -1, .not_started = true};
+	struct supervised_exit how = {.code = -1, .not_started = true, .failure = task->start_failure};
 	how.ended_ms = loop_wall(task->allocations->loop);
 	snprintf(how.text, sizeof how.text, "%.300s", text);
 	mkdir(task->directory, 0700); /* it may have ended before anything was made */

@@ -39,6 +39,8 @@ int task_step_describe(const struct task *task, struct supervised_options *optio
 	                      &request, NULL);
 	if (request != NULL)
 		request->outputs = options->outputs;
+	if (request != NULL)
+		request->person.uid = task->order->owner_uid;
 	options->isolation = request;
 	if (call->stdin_path.len != 0) {
 		char *path = mem_format("%s/work/%.*s", task->directory, SLICE_ARGS(to_slice(call->stdin_path)));

@@ -176,7 +176,8 @@ static void list_nodes(struct exchange *exchange)
 static void drain(struct exchange *exchange)
 {
 	Clusterd__Wire__DrainNode *body = native_bind(exchange);
-	if (parameter_find(exchange, "deadline") == NULL)
+	body->awaits_people = parameter_find(exchange, "deadline") == NULL;
+	if (body->awaits_people)
 		body->within_ms = DRAIN_DEADLINE_MS;
 	native_send(&exchange->native, SLICE(""), reply_payload);
 }
@@ -385,7 +386,8 @@ const struct route cluster_routes[] = {
 	{"POST", "/v1/members/{name}/drain", "drainMember", "Move all tasks off a node, or cancel that", drain,
 	 .request = BODY(DRAIN_NODE),
 	 .parameters = PARAMETERS(MEMBER_NAME,
-		MEMBER("deadline", AS_DURATION, "How long batch tasks may continue; default 1h", .field = "within_ms"),
+		MEMBER("deadline", AS_DURATION, "How long batch tasks may continue; default 1h, and no limit for personal jobs",
+		       .field = "within_ms"),
 		MEMBER("cancel", AS_BOOL, "Cancel the drain", .field = "cancel"),
 		MEMBER("force", AS_BOOL, "Even if it leaves too many replicas down", .field = "force"))},
 	{"POST", "/v1/members/{name}/eligibility", "setEligibility", "Allow or forbid new tasks on a node", handle_native,

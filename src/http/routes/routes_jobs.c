@@ -1,4 +1,5 @@
 /* The routes for jobs, their allocations and their endpoints. routes_definitions.c has the one that runs a job file. */
+#include "base/json_reader.h"
 #include "base/utf8.h"
 #include "http/internal.h"
 #include "queries/health.h"
@@ -35,6 +36,16 @@
 
 /* --- finding a job ------------------------------------------------------------------------------------------------ */
 
+static bool refuse_rival(struct exchange *exchange, struct slice row)
+{
+	if (row_number(row, 3) == 0)
+		return false;
+	reply_problem(exchange, 409, "conflict", RIVAL_FORMAT, (long long)row_number(row, 0),
+	              parameter_text(exchange, "job"), (long long)row_number(row, 3),
+	              json_keep(&exchange->arena, row_cell(row, 4)));
+	return true;
+}
+
 static void job_found(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
 {
 	(void)response;
@@ -44,6 +55,8 @@ static void job_found(struct exchange *exchange, const Clusterd__Wire__Response 
 		reply_problem(exchange, 404, "not_found", "there is no job %s", name);
 		return;
 	}
+	if (refuse_rival(exchange, row))
+		return;
 	if ((exchange->route->request == BODY(STOP_JOB) || exchange->route->request == BODY(CONTROL_SCHEDULE)) &&
 	    row_number(row, 1) > 1) {
 		reply_problem(exchange, 409, "conflict",
@@ -59,7 +72,7 @@ static void resolve_name(struct exchange *exchange, native_done *done)
 {
 	const struct credential *credential = node_credential(exchange->http->node, exchange->identity);
 	struct query query = query_begin("");
-	query_add_text(exchange, &query, credential != NULL ? JOB_OF_OWN_NAME : JOB_OF_NAME,
+	query_add_text(exchange, &query, credential != NULL ? JOB_OF_OWN_NAME_AND_RIVAL : JOB_OF_NAME,
 	               parameter_text(exchange, "job"));
 	if (credential != NULL) {
 		query_add_text(exchange, &query, "", credential->name);
@@ -129,6 +142,8 @@ static void send_start(struct exchange *exchange, const Clusterd__Wire__Response
 	char *own = row_first(payload, &row) && row_number(row, 2) != 0
 	                    ? arena_string(&exchange->arena, row_cell(row, 2))
 	                    : NULL;
+	if (own != NULL && refuse_rival(exchange, row))
+		return;
 	Clusterd__Wire__StartJob *body = native_bind(exchange);
 	body->job = own != NULL ? own : body->job;
 	if (strcmp(exchange->route->name, "retryJob") == 0) {

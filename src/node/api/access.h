@@ -54,6 +54,9 @@ bool person_admits(const struct request *request);
 void person_explain_job(const struct request *request, uint64_t id);
 void person_explain_workload(const struct request *request, struct slice whole);
 
+/* requests_personal.c: refuses new settings that no node could run. The state machine checks the rest. `job` may be NULL. */
+bool request_admits_update(const struct request *request, const struct job *job, const Log__JobControl *control);
+
 /* scope_files.c. They return false if they have refused the request. */
 bool scope_check_file_proof(const struct request *request); /* of a request to find or read a file */
 bool reader_check_file(const struct request *request);      /* the same for the role `read` */

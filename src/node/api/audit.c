@@ -69,6 +69,10 @@ static const char *action_of(const struct request *request)
 		return message->hand_over_files->begin ? action : NULL;
 	case BODY(PAUSE_PROCESS):
 		return message->pause_process->paused ? action : "process resume";
+	case BODY(SET_PARTITION):
+		return message->set_partition->remove ? "partition delete" : action;
+	case BODY(SET_QUOTA):
+		return message->set_quota->remove ? "quota delete" : action;
 	case BODY(DRAIN_NODE):
 		return message->drain_node->cancel ? "node drain cancel" : action;
 	case BODY(SET_ELIGIBLE):

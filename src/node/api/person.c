@@ -6,8 +6,11 @@
 #include "base/json_reader.h"
 #include "base/json_writer.h"
 #include "catalog/tables/jobs/personal_jobs.h"
+#include "catalog/tables/jobs/policy.h"
 #include "node/api/person_rules.h"
+#include "node/cluster/people.h"
 #include "wire/actions.h"
+#include "wire/request.h"
 
 #include <inttypes.h>
 
@@ -51,7 +54,10 @@ static bool owns_job(const struct request *request, uint64_t id)
 	if (is_own(request, machine_job(request->node->machine, id)))
 		return true;
 	int code = id <= INT64_MAX ? catalog_personal_job_read(catalog, id, false, &personal) : ERR_NOT_FOUND;
-	bool owns = code == 0 && slice_is(buffer_slice(&personal.owner), request_person(request));
+	struct catalog_account account = {0};
+	code = code != 0 ? code : catalog_account_read(catalog, slice_of(request_person(request)), &account);
+	bool owns = code == 0 && slice_is(buffer_slice(&personal.owner), request_person(request)) &&
+	            id >= account.first_job;
 	int exists = code == 0               ? 1
 	             : code != ERR_NOT_FOUND ? code
 	             : id <= INT64_MAX       ? catalog_job_state(catalog, id, &state, &failure)
@@ -81,11 +87,26 @@ static bool keeps_priority_down(const struct request *request)
 	return false;
 }
 
+/* A token of release 0.10 has no recorded uid, and neither has one that was created before its user. */
+static void bind_account(const struct request *request)
+{
+	struct node *node = request->node;
+	struct catalog_account account;
+	if (!node->leader || request_type_of(request->message)->kind != REQUEST_WRITE ||
+	    catalog_account_read(node->catalog, slice_of(request_person(request)), &account) != 0 || account.uid != 0)
+		return;
+	Log__Entry command = ENTRY_BIND_ACCOUNT(.user = bytes_of(request_person(request)),
+	                                        .uid = people_find_uid(node, request_person(request)));
+	if (command.bind_account->uid != 0)
+		node_propose(node, &command, true);
+}
+
 bool person_admits(const struct request *request)
 {
 	struct person_claim claim;
 	if (!check(request, &claim) || (claim.names_job && !owns_job(request, claim.job)))
 		return false;
+	bind_account(request);
 	return request->message->body_case != CLUSTERD__WIRE__REQUEST__BODY_CONTROL_SCHEDULE ||
 	       keeps_priority_down(request);
 }
@@ -101,6 +122,7 @@ static const char *public_reason(struct slice explanation)
 		{"other_job", "it waits for another job"},
 		{"no_node", "no node can run it"},
 		{"pulling", "a node is fetching its image"},
+		{"quota", "its owner's quota is used up"},
 	};
 	struct slice reason;
 	long long waiting = json_get_number(explanation, "waiting");

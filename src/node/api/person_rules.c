@@ -37,7 +37,8 @@ static bool steers_batch_job(const Clusterd__Wire__ControlSchedule *body)
 {
 	return body->action == SCHEDULE_ON_WIRE(PAUSE) || body->action == SCHEDULE_ON_WIRE(RESUME) ||
 	       body->action == SCHEDULE_ON_WIRE(SET_PRIORITY) || body->action == SCHEDULE_ON_WIRE(REQUEUE) ||
-	       body->action == SCHEDULE_ON_WIRE(REQUEUE_TASK) || body->action == SCHEDULE_ON_WIRE(STOP_TASK);
+	       body->action == SCHEDULE_ON_WIRE(REQUEUE_TASK) || body->action == SCHEDULE_ON_WIRE(STOP_TASK) ||
+	       body->action == SCHEDULE_ON_WIRE(UPDATE);
 }
 
 bool person_request_is_of_pipeline(const Clusterd__Wire__Request *message)
@@ -109,6 +110,7 @@ int person_check_request(const Clusterd__Wire__Request *message, struct person_c
 	case BODY(CLOSE_SESSION):
 	case BODY(KEEP_SESSION):
 	case BODY(STATUS):
+	case BODY(LIST_QUOTAS):
 	case BODY(QUERY):       /* Its handler hides the private columns of other people's work. */
 	case BODY(SUBMIT_JOB):  /* Its handler makes the token's user the owner. */
 	case BODY(EXPLAIN_JOB): /* The handlers of these two give only the kind of reason for other people's work. */

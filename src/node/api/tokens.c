@@ -15,6 +15,7 @@
 #include "node/api/credentials.h"
 #include "node/api/handlers.h"
 #include "node/api/parts.h"
+#include "node/cluster/people.h"
 #include "records/bytes.h"
 #include "records/node_faults.h"
 #include "wire/crypto/envelope.h"
@@ -524,6 +525,7 @@ void request_create_token(const struct request *request)
 		command.token->workflows = bytes_of(scope.workflows);
 		command.token->keys = bytes_of(scope.keys);
 		command.token->user = bytes_of(scope.user);
+		command.token->uid = people_find_uid(node, scope.user);
 		command.token->namespace_name = bytes_of(request->message->namespace_name);
 		command.token->ttl_ms = (msec)body->ttl_ms;
 		command.token->identity = body->identity;

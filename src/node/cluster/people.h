@@ -12,5 +12,7 @@
 struct slice people_tag(const struct gossip_member *member, char storage[sizeof TAG_PEOPLE + PERSONAL_OWNER_MAX]);
 /* Returns ERR_CONFLICT if no member, not even one that is down, could run a job of this owner. */
 int people_check_nodes(const struct node *node, struct slice owner, bool is_confined, struct error *error);
+/* Returns the uid that the user has on this machine, or 0 if it is unknown or the cluster cannot record it yet. */
+uint32_t people_find_uid(const struct node *node, const char *user);
 
 #endif

@@ -74,7 +74,8 @@ static Log__Placement placement_of(const struct job *job, const struct definitio
                                    const struct scheduler_placement *found, uint32_t *ports)
 {
 	uint32_t port_count = definition->job->port_count;
-	uint32_t version = definition != job_placed_definition(job) ? definition->version : 0;
+	/* A personal job may get other settings before the placement is applied. */
+	uint32_t version = definition != job_placed_definition(job) || job_is_personal(job) ? definition->version : 0;
 	for (uint32_t i = 0; i < port_count; i++)
 		ports[i] = found->ports[i];
 	return LOG_PLACEMENT(.job = found->job, .task = found->task, .node = found->node, .ports = ports,

@@ -34,6 +34,14 @@ static bool only_system(const struct node_use *use)
 	return true;
 }
 
+static bool awaits_people(const struct node_use *use)
+{
+	const struct allocation *allocation = use->drain_awaits_people ? TAILQ_FIRST(&use->allocations) : NULL;
+	while (allocation != NULL && !job_is_personal(allocation->job))
+		allocation = TAILQ_NEXT(allocation, of_node);
+	return allocation != NULL;
+}
+
 /* Services with volumes or host paths cannot move, so they serve until the others have. */
 static bool others_have_moved(const struct node *node, const struct node_use *use)
 {
@@ -77,9 +85,11 @@ static void drain(struct node *node, const struct node_use *use)
 	struct placing *placing = node->placing;
 	const struct allocation *allocation;
 	struct ids stopping = {0};
-	bool late = node_time(node) >= use->drain_until;
+	bool is_due = node_time(node) >= use->drain_until, waits = awaits_people(use);
 	bool last = only_system(use);
 	TAILQ_FOREACH (allocation, &use->allocations, of_node) {
+		/* The personal tasks may need the node's system tasks. */
+		bool late = is_due && !(waits && (job_is_personal(allocation->job) || job_kind(allocation->job) == JOB_SYSTEM));
 		if (allocation->stopping || !is_moved(node, allocation, late, last) ||
 		    !placing_note_stop(placing, allocation->id))
 			continue;

@@ -48,6 +48,8 @@ const char *job_explain_wait(const struct node *node, const struct job *job, str
 	if ((job->schedule.paused && job_kind(job) == JOB_BATCH) ||
 	    (job->live == 0 && machine_settings(node->machine)->paused))
 		return "paused";
+	if (scheduler_is_over_quota(node->placing->scheduler, job->id))
+		return "capacity";
 	if (scheduler_without_room(node->placing->scheduler, job->id) == 0)
 		return NULL;
 	return scheduler_is_stuck(node->placing->scheduler, job->id) ? "no_node" : "capacity";
@@ -135,6 +137,7 @@ void job_waits_find_problems(const struct node *node, struct problem_list *list)
 	msec patience_from = node_time(node) - machine_settings(node->machine)->problem_quiet;
 	if (!node->placing->leading || machine_settings(node->machine)->paused)
 		return;
+	owner_faults_find_problems(node, list);
 	for (const struct job *job = machine_jobs(node->machine); job != NULL; job = job->hh.next) {
 		if (job_is_personal(job)) /* A queue is normal, and `job status` tells the owner why the job waits. */
 			continue;

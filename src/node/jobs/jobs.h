@@ -103,6 +103,11 @@ bool group_awaits_room(const struct job *job);
 /* These warn of jobs and steps that would not fit even if all nodes were empty. */
 void plan_warn_of_misfit(const struct node *node, const struct definition *definition, uint32_t count,
                          struct buffer *out);
+/* Returns ERR_CONFLICT, with the reasons, if the job would not fit even on empty nodes. */
+int plan_refuse_misfit(const struct node *node, const struct job_settings *settings, struct error *error);
+/* quotas.c. Only the leader knows these. The second appends each person with unfinished jobs, and a NUL after each. */
+struct quota quotas_used_by(const struct node *node, struct slice owner);
+void quotas_list_people(const struct node *node, struct buffer *out);
 void plan_warn_of_misfits(const struct node *node, const struct registration *registration, struct buffer *out);
 /* Prints, as JSON, why tasks of a job are waiting. */
 void plan_explain(const struct node *node, uint64_t id, struct buffer *out);

@@ -46,7 +46,7 @@ static msec patience(const struct node *node, const struct allocation *allocatio
 {
 	const struct job_settings *settings = allocation->definition->job;
 	bool is_helper = job_is_personal_group(allocation->job) && allocation->task != 0;
-	if (allocation_is_unwanted(allocation) && (!settings->fail_lost || is_helper))
+	if (allocation_is_unwanted(allocation) && (!job_fails_lost(allocation->job, settings) || is_helper))
 		return 0; /* there is nothing to keep, and the node stops it when it returns */
 	bool own = settings->lost_after != JOB_LOST_AFTER_UNSET;
 	msec usual = machine_settings(node->machine)->lost_after;

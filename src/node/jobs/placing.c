@@ -102,6 +102,7 @@ static void tell_node(struct node *node, const struct node_use *use)
 	if (seen && (tags[tag_count] = people_tag(&member, people)).size != 0)
 		tag_count++;
 	tag_count += isolation_level_tags(node, use->id, tags + tag_count);
+	owner_faults_add_tags(placing, use->id, &tags, &tag_count, &capacity);
 	struct scheduler_node known = {
 		.id = use->id,
 		.name = slice_of(use->name),
@@ -302,6 +303,7 @@ void placing_lead(struct node *node)
 	placing->scheduler = scheduler_create(placing->seed ^ raft_term(node->raft));
 	scheduler_set_homes(placing->scheduler, homes_find, node);
 	scheduler_set_failures(placing->scheduler, failed_nodes_find, node);
+	quotas_tell(node);
 	tenant_of(placing, node->id);
 	for (const struct node_use *use = machine_nodes(node->machine); use != NULL; use = use->hh.next) {
 		const struct allocation *allocation;
@@ -375,6 +377,16 @@ static void order(struct placing *placing, const struct allocation *allocation)
 		order_all(placing, allocation->job);
 }
 
+/* A node takes the time limit from each order for a task that it already has. */
+static void renew_time_limits(struct node *node, const struct job *job)
+{
+	for (const struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
+		tell_allocation(node, one);
+		if (one->phase == ALLOCATION_RUNS || group_is_placed(job))
+			ids_add(&tenant_of(node->placing, one->node)->orders, one->id);
+	}
+}
+
 static void job_effect(struct node *node, uint64_t id)
 {
 	struct placing *placing = node->placing;
@@ -382,6 +394,8 @@ static void job_effect(struct node *node, uint64_t id)
 	struct known_job *known = job_known(placing, id);
 	const struct allocation *allocation;
 	bool anew = known != NULL && job != NULL && choose_definition(node, job) != known->definition;
+	if (anew && job_is_personal(job))
+		renew_time_limits(node, job);
 	/* A group is placed as a whole, so the scheduler cannot add tasks to it. */
 	anew = anew || (known != NULL && job != NULL && job->definition->job->group && job->count != known->count);
 	/* A rollout starts the tasks again that have ended alone. */
@@ -519,6 +533,7 @@ void placing_effect(struct node *node, const struct effect *effect)
 	worker_jobs_effect(node, effect);
 	networks_effect(node, effect);
 	verdicts_effect(node, effect);
+	quotas_effect(node, effect);
 	mark_room(placing, job_known(placing, effect->job));
 	switch (effect->kind) {
 	case EFFECT_JOB_CHANGED:

@@ -290,6 +290,20 @@ void job_after_note_end(struct node *node, uint64_t ended);
 bool job_after_holds(struct node *node, const struct job *job);
 bool job_after_explain(const struct node *node, const struct job *job, struct buffer *why);
 
+/* quotas.c */
+void quotas_tell(struct node *node); /* Call this for a new scheduler. */
+void quotas_effect(struct node *node, const struct effect *effect);
+
+/* owner_faults.c */
+/* Takes the report of a personal task that its node has given back. Returns false if the task must fail instead. */
+bool owner_faults_note(struct node *node, const struct allocation *allocation, enum end_cause cause, struct slice text);
+void owner_faults_note_start(struct node *node, const struct allocation *allocation);
+/* Appends a tag for each owner whose tasks must keep off the member. */
+void owner_faults_add_tags(const struct placing *placing, uint64_t member, struct slice **tags, size_t *count,
+                           size_t *capacity);
+void owner_faults_explain(const struct node *node, const struct job *job, struct buffer *why);
+void owner_faults_find_problems(const struct node *node, struct problem_list *list);
+
 /* job_roles.c */
 void job_role_tell(struct node *node, const struct job *job);
 

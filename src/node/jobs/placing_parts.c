@@ -26,6 +26,7 @@ static const struct part {
 	[PART_DRAINS] = {drains_create, NULL, drains_turn, drains_deadline, true},
 	[PART_WORKER_JOBS] = {NULL, worker_jobs_clear, worker_jobs_turn, worker_jobs_deadline, true},
 	[PART_AVOIDED_NODES] = {avoided_nodes_create, NULL, avoided_nodes_turn, avoided_nodes_deadline, true},
+	[PART_OWNER_FAULTS] = {owner_faults_create, owner_faults_clear, owner_faults_turn, owner_faults_deadline, false},
 	[PART_ROOMS] = {rooms_create, rooms_clear, rooms_settle, NULL, false},
 	[PART_DECISIONS] = {decisions_create, NULL, decisions_turn, decisions_deadline, true},
 	[PART_UPDATES] = {updates_create, NULL, updates_turn, updates_deadline, true},

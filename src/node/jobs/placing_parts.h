@@ -21,6 +21,7 @@ enum placing_part {
 	PART_DRAINS,
 	PART_WORKER_JOBS,
 	PART_AVOIDED_NODES,
+	PART_OWNER_FAULTS,
 	PART_ROOMS,
 	PART_DECISIONS,
 	PART_UPDATES, /* It follows the decisions, so a task that still waits has no room. */
@@ -100,6 +101,11 @@ msec drains_deadline(const struct node *node);
 void *avoided_nodes_create(void);
 void avoided_nodes_turn(struct node *node);
 msec avoided_nodes_deadline(const struct node *node);
+
+void *owner_faults_create(void);
+void owner_faults_clear(struct placing *placing);
+void owner_faults_turn(struct node *node);
+msec owner_faults_deadline(const struct node *node);
 
 void *rooms_create(void);
 void rooms_clear(struct placing *placing);

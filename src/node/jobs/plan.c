@@ -260,6 +260,20 @@ void plan_warn_of_misfit(const struct node *node, const struct definition *defin
 	buffer_finish(&why);
 }
 
+int plan_refuse_misfit(const struct node *node, const struct job_settings *settings, struct error *error)
+{
+	struct buffer lines = BUFFER_EMPTY, why = BUFFER_EMPTY;
+	bool fits = can_ever_fit(node, settings, settings->count, &lines);
+	buffer_append_in_one_line(&why, buffer_slice(&lines));
+	int code = fits ? 0
+	                : error_set(error, ERR_CONFLICT, "no node%s%.*s could ever run the job: %s",
+	                            settings->partition.size != 0 ? " of the partition " : "",
+	                            SLICE_ARGS(settings->partition), buffer_string(&why));
+	buffer_finish(&lines);
+	buffer_finish(&why);
+	return code;
+}
+
 static uint32_t count_to_run(const struct node *node, const struct definition *definition)
 {
 	const struct job *job = machine_job_named(node->machine, definition->name);
@@ -443,6 +457,10 @@ const char *plan_why(const struct node *node, const struct job *job, struct buff
 		buffer_append_string(
 			why, "each task starts after the task with its index has completed in the jobs of `after`");
 	}
+	if (reason == NULL && scheduler_is_over_quota(node->placing->scheduler, job->id))
+		reason = "quota";
+	if (reason == NULL && waiting > 0)
+		owner_faults_explain(node, job, why);
 	if (why->size != 0 && (reason == NULL || strcmp(reason, "volume") == 0))
 		ports_name_holders(node, job, why);
 	if (why->size != 0 && (reason == NULL || strcmp(reason, "volume") == 0 || strcmp(reason, "drain") == 0))

@@ -192,6 +192,18 @@ static void take_output(struct node *node, const struct allocation *allocation,
 	}
 }
 
+/* A task that its node could not start waits again, unless no node will ever start it. */
+static void take_owner_fault(struct node *node, const struct allocation *allocation,
+                             const Clusterd__Wire__TaskReport *report, Log__AllocationChange *what)
+{
+	if (report->end_cause != END_CAUSE_NODE_FAULT && report->end_cause != END_CAUSE_OTHER_UID)
+		return;
+	if (owner_faults_note(node, allocation, report->end_cause, to_slice(what->text)))
+		what->end_cause = report->end_cause;
+	else
+		what->event = ALLOCATION_EVENT_ENDED;
+}
+
 static void take_report(struct node *node, uint64_t member, const Clusterd__Wire__TaskReport *report,
                         struct slice output)
 {
@@ -214,6 +226,7 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 		if (report->outdated)
 			templates_outdated(node, allocation);
 		if (allocation->phase == ALLOCATION_PLACED) {
+			owner_faults_note_start(node, allocation);
 			what.event = ALLOCATION_EVENT_STARTED;
 			change(placing, &what);
 		}
@@ -246,6 +259,8 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 		if (job_is_step(allocation->job)) /* Each of its attempts has another job. */
 			id = (struct work_id){.instance = allocation->job->call.of.instance,
 			                      .number = (uint32_t)allocation->job->call.of.ref};
+		if (report->exit_code >= 0) /* A short task may be reported only once. */
+			owner_faults_note_start(node, allocation);
 		if (what.exit_code == 0)
 			failing_nodes_note_success(node, member, id);
 		else if (!report->told)
@@ -262,6 +277,7 @@ static void take_report(struct node *node, uint64_t member, const Clusterd__Wire
 		what.event = ALLOCATION_EVENT_LOST;
 		what.text = to_bytes(report_text(placing, report));
 		what.declined = report->declined;
+		take_owner_fault(node, allocation, report, &what);
 		change(placing, &what);
 		break;
 	default:

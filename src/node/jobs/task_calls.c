@@ -81,6 +81,8 @@ static void describe_step(struct node *node, const struct allocation *allocation
 	    outputs_evaluate(process, args, form, arena, &outputs, &error) != 0 ||
 	    command_stdin_path(process, args, form, arena, &stdin_path, &error) != 0)
 		packed->failure = bytes_of(arena_string(arena, slice_of(error.text)));
+	if (allocation->definition->job->refusal.size != 0)
+		packed->failure = to_bytes(allocation->definition->job->refusal);
 	if (check_path_fault(slice_of(stdin_path)) == NULL) /* An invalid File makes the step fail when it is placed. */
 		packed->stdin_path = bytes_of(stdin_path);
 	packed->prepare = to_bytes(process->settings.prepare);

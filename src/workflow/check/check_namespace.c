@@ -112,6 +112,10 @@ static void give_to_person(const struct renaming *renaming, struct definition *d
 		diagnostics_error(renaming->checker->diagnostics, renaming->span,
 		                  "a process of %.*s runs as that user, so it cannot set `user`, `image` or `trusted`",
 		                  SLICE_ARGS(person));
+	else if (definition->settings.pool_count != 0 || definition->settings.rate_count != 0)
+		diagnostics_error(renaming->checker->diagnostics, renaming->span,
+		                  "each step of a person reserves a CPU, so its process cannot have a `pool` or a "
+		                  "`rate`; use `exec` or `script`, and `concurrency`");
 	isolation->user = person;
 	isolation->is_of_person = true;
 }

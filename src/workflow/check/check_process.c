@@ -483,6 +483,7 @@ const struct setting_rule process_rules[] = {
 	{.name = "stdin", .apply = apply_stdin, .since = FEATURE_STEP_SETUP},
 	{.name = "prepare", .apply = apply_prepare, .since = FEATURE_STEP_SETUP},
 	{.name = "trusted", .apply = setting_trusted, .since = FEATURE_DEFAULT_ISOLATION},
+	{.name = "partition", .apply = process_partition, .since = FEATURE_POLICY},
 };
 const size_t process_rule_count = sizeof process_rules / sizeof process_rules[0];
 

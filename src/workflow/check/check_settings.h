@@ -121,6 +121,7 @@ void process_cpu(struct setting_context *context, const struct syntax_setting *s
 void process_timeout(struct setting_context *context, const struct syntax_setting *setting);
 void process_memory(struct setting_context *context, const struct syntax_setting *setting);
 void process_resources(struct setting_context *context, const struct syntax_setting *setting);
+void process_partition(struct setting_context *context, const struct syntax_setting *setting);
 void process_check_resources(const struct setting_context *context); /* after all settings */
 
 /* One word that may use the parameters (check_command.c). */

@@ -1,4 +1,5 @@
 /* Checks the settings with which a process asks the scheduler for resources (workflow/jobs/step_job.h), and `timeout`. */
+#include "records/policy.h"
 #include "workflow/check/check_settings.h"
 #include "workflow/jobs/step_job.h"
 
@@ -112,6 +113,21 @@ static void warn_of_unused_sizes(const struct setting_context *context)
 	                 diagnostics_warning(diagnostics, memory->key.span,
 	                                     "`memory` has more sizes than the step has attempts"),
 	                 "set `retries = %u` to reach the last one", settings->memory_count - 1);
+}
+
+void process_partition(struct setting_context *context, const struct syntax_setting *setting)
+{
+	struct slice name;
+	struct error error;
+	if (!setting_text(context, &setting->key, setting->value, "the name of a partition", &name))
+		return;
+	if (context->checker->unit->person.size == 0)
+		diagnostics_error(context->checker->diagnostics, setting->key.span,
+		                  "only the process of a personal token has a `partition`; choose nodes with `on`");
+	else if (partition_check_name(name, &error) != 0)
+		diagnostics_error(context->checker->diagnostics, setting->key.span, "%s", error.text);
+	else
+		context->definition->settings.partition = name;
 }
 
 void process_check_resources(const struct setting_context *context)

@@ -81,6 +81,7 @@ struct process_settings {
 	struct slice *on; /* tags */
 	uint32_t on_count;
 	struct isolation_settings isolation;
+	struct slice partition; /* Only a person's process has one. If it is empty, the default partition applies. */
 	enum stdout_form stdout_form;
 	msec timeout;       /* of an attempt, from its start; default 1 h */
 	const struct definition *timeout_expression; /* If this is not NULL, see workflow/steps/demand.h. */
@@ -126,10 +127,11 @@ static inline bool process_computes_demand(const struct process_settings *settin
 	       settings->timeout_expression != NULL;
 }
 
-/* Whether each attempt runs as a job of one task (workflow/jobs/step_job.h). */
+/* Whether each attempt runs as a job of one task (workflow/jobs/step_job.h). Those of a person always do, so that the
+ * administrator's policy applies to them. */
 static inline bool process_is_scheduled(const struct process_settings *settings)
 {
-	return process_asks_for_resources(settings) && settings->exec_count != 0;
+	return (process_asks_for_resources(settings) || settings->isolation.is_of_person) && settings->exec_count != 0;
 }
 
 /* The entry of `memory` for the attempt with this number, which starts at 1. Attempts with different results wait in

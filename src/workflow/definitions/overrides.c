@@ -29,6 +29,7 @@ static const struct {
 	{"memory", MEMBERS(memory_expression, memory_count)},
 	{"gpus", MEMBERS(gpus, gpus)},
 	{"resources", MEMBERS(resources, resources)},
+	{"partition", MEMBERS(partition, partition)},
 };
 /* NOLINTEND(bugprone-sizeof-expression) */
 

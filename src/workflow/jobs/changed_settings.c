@@ -85,6 +85,24 @@ int job_settings_change(struct slice declaration, struct slice changes, struct b
 	return code;
 }
 
+bool job_settings_are_among(struct slice lines, const char *names)
+{
+	struct buffer text = BUFFER_EMPTY, name = BUFFER_EMPTY;
+	struct parsed parsed;
+	buffer_format(&text, "job changed { %.*s\n}", SLICE_ARGS(lines));
+	parse(&parsed, buffer_slice(&text));
+	bool are_among = parsed.settings != NULL;
+	for (uint32_t i = 0; are_among && i < parsed.settings->count; i++) {
+		buffer_clear(&name);
+		buffer_format(&name, " %.*s ", SLICE_ARGS(parsed.settings->entries[i].key.text));
+		are_among = strstr(names, buffer_string(&name)) != NULL;
+	}
+	parsed_finish(&parsed);
+	buffer_finish(&name);
+	buffer_finish(&text);
+	return are_among;
+}
+
 void job_setting_text(struct slice declaration, const char *name, struct buffer *out)
 {
 	struct parsed parsed;

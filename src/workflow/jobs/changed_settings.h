@@ -9,6 +9,8 @@
 /* `declaration` is that of a job, and `changes` has lines as in a job file. Appends all resulting settings as such lines.
  * Returns ERR_INVALID with an explanation. */
 int job_settings_change(struct slice declaration, struct slice changes, struct buffer *out, struct error *error);
+/* Returns whether these lines have only settings that `names` lists, each with a space before and after it. */
+bool job_settings_are_among(struct slice lines, const char *names);
 /* Appends the text of the value of one setting in a job's declaration, unless it has none. */
 void job_setting_text(struct slice declaration, const char *name, struct buffer *out);
 /* Returns whether `value` is one value in the language, with nothing after it. */

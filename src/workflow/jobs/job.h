@@ -200,6 +200,9 @@ struct job_settings {
 	struct slice owner; /* A personal job runs as this Unix user (personal_settings.h). It is empty for other jobs. */
 	bool is_confined;   /* See struct personal_job for these two. */
 	bool by_writer;
+	struct slice partition; /* Only a personal job or a person's step has one. Its tag is then in `on`. */
+	struct slice refusal;   /* If the policy refuses a person's step, its task fails with this text. */
+	bool starts_once;       /* A task that is preempted or drained fails, instead of starting again. */
 	enum job_access access;
 	struct command_word *exec; /* at least one word; a parameter's name stands for its value */
 	uint32_t exec_count;
@@ -251,6 +254,7 @@ struct job_settings {
 	struct slice args;     /* its arguments, a JSON object */
 
 	bool fail_lost;  /* `on_lost = fail` */
+	bool fails_lost_by_default; /* It has `retries = 0`, and no `on_lost`. See job_fails_lost. */
 	struct job_update update;
 	struct slice *needs; /* names of jobs that must be ready before a task is placed */
 	uint32_t need_count;
@@ -320,6 +324,7 @@ static inline const struct image_settings *definition_image(const struct definit
 /* The tag that the leader gives to nodes older than this version of the state machine, which would ignore its settings. */
 #define JOB_TAG_FIRST_VERSION 3
 struct slice job_tag_before(unsigned version);
+#define TAG_BEFORE "clusterd.before-" /* Each such tag but the first begins with this. */
 /* Returns a copy of the job's `on` with one more entry, which excludes the tag. */
 struct job_tag *job_tags_without(const struct job_settings *job, struct slice tag, struct arena *arena);
 

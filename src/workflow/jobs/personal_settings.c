@@ -2,6 +2,7 @@
 #include "workflow/jobs/personal_settings.h"
 
 #include "lang/parser.h"
+#include "records/node_tags.h"
 #include "workflow/registry/unit.h"
 
 #include <stdio.h>
@@ -12,7 +13,9 @@
 #define SOURCE_FORMAT "job personal { %.*s\nexec = [\"personal\"] }"
 
 struct stated {
-	bool cpu, retries, on_lost;
+	bool cpu, retries, on_lost, requeue;
+	struct buffer *text; /* The settings of the partition are blanked in it, because the compiler lacks them. */
+	struct personal_definition *compiled;
 };
 
 static bool is_for_people(uint64_t version, struct slice key)
@@ -26,6 +29,20 @@ static bool is_for_people(uint64_t version, struct slice key)
 	return true; /* The checker refuses an unknown setting, and suggests a known one. */
 }
 
+static int take_partition(const struct syntax_setting *setting, struct stated *stated, struct error *error)
+{
+	bool is_name = slice_is(setting->key.text, "partition");
+	struct slice text = setting->value->text;
+	text = setting->value->kind == SYNTAX_VALUE_STRING ? (struct slice){text.data + 1, text.size - 2} : SLICE("");
+	if ((is_name ? partition_check_name : partition_check_tag)(text, error) != 0)
+		return ERR_INVALID;
+	_Static_assert(PARTITION_NAME_MAX == PARTITION_TAG_MAX, "One size serves for both.");
+	snprintf(is_name ? stated->compiled->partition : stated->compiled->partition_tag, PARTITION_NAME_MAX + 1, "%.*s",
+	         SLICE_ARGS(text));
+	memset(stated->text->data + setting->span.offset, ' ', setting->span.size);
+	return 0;
+}
+
 static int check_keys(uint64_t version, const struct syntax_file *file, struct stated *stated, struct error *error)
 {
 	if (file->declaration_count != 1)
@@ -34,12 +51,16 @@ static int check_keys(uint64_t version, const struct syntax_file *file, struct s
 	const struct syntax_settings *settings = file->declarations[0].settings;
 	for (uint32_t i = 0; i + 1 < settings->count; i++) {
 		struct slice key = settings->entries[i].key.text;
+		if ((slice_is(key, "partition") || slice_is(key, "partition_on")) &&
+		    take_partition(&settings->entries[i], stated, error) != 0)
+			return ERR_INVALID;
 		if (!is_for_people(version, key))
 			return error_set(error, ERR_DENIED, "a personal job cannot have the setting `%.*s`",
 			                 SLICE_ARGS(key));
 		stated->cpu |= slice_is(key, "cpu");
 		stated->retries |= slice_is(key, "retries");
 		stated->on_lost |= slice_is(key, "on_lost");
+		stated->requeue |= slice_is(key, "requeue");
 	}
 	return 0;
 }
@@ -95,11 +116,28 @@ static int check_values(const struct job_settings *settings, struct error *error
 	return 0;
 }
 
+struct quota job_needs_at_once(const struct job_settings *settings, uint64_t memory)
+{
+	int64_t tasks = settings->group || settings->placement == JOB_RANDOM ? settings->count : 1;
+	int64_t most = INT64_MAX / 2 / tasks;
+	return (struct quota){{tasks * settings->cpu, tasks * ((int64_t)memory < most ? (int64_t)memory : most),
+	                       tasks * resource_request_count(&settings->resources, SLICE(RESOURCE_GPU))}};
+}
+
+void job_enter_partition(struct job_settings *settings, const char *name, const char *tag, struct arena *arena)
+{
+	bool has_all = strcmp(tag, ALL_NODES) == 0;
+	settings->partition = slice_of(name);
+	settings->on = job_tags_without(settings, slice_of(has_all ? TAG_ONLY_SELECTED : tag), arena);
+	settings->on[settings->on_count++].without = has_all;
+}
+
 int personal_definition_compile(uint64_t version, const struct personal_job *job,
                                 struct personal_definition *ret_compiled, struct error *error)
 {
-	struct stated stated = {0};
 	struct buffer text = BUFFER_EMPTY;
+	struct stated stated = {.text = &text, .compiled = ret_compiled};
+	ret_compiled->partition[0] = ret_compiled->partition_tag[0] = '\0';
 	if (job->settings.size > PERSONAL_SETTINGS_MAX)
 		return error_set(error, ERR_LIMIT, "the settings of a personal job can have at most %u bytes",
 		                 PERSONAL_SETTINGS_MAX);
@@ -121,6 +159,13 @@ int personal_definition_compile(uint64_t version, const struct personal_job *job
 	settings->cpu = stated.cpu ? settings->cpu : DEFAULT_CPU;
 	settings->retries = stated.retries ? settings->retries : 0;
 	settings->fail_lost |= !stated.on_lost; /* The lost copy may still write to the same files. */
+	settings->starts_once = settings->retries == 0 && settings->fail_lost && !(stated.requeue && settings->requeue);
+	ret_compiled->is_unlimited = settings->timeout == NO_TIME_LIMIT;
+	if (ret_compiled->is_unlimited)
+		settings->timeout = settings->timeout_signal_before = settings->timeout_signal = 0;
+	if (ret_compiled->partition[0] != '\0' && ret_compiled->partition_tag[0] != '\0')
+		job_enter_partition(settings, ret_compiled->partition, ret_compiled->partition_tag,
+		                    &ret_compiled->registration.unit->arena);
 	/* An older node would not limit the owner, and would tell a task neither its group nor its id. */
 	if (job->by_writer || settings->group || settings->task_ids) {
 		settings->on = job_tags_without(settings, job_tag_before(FEATURE_DEFAULT_ISOLATION),

@@ -2,6 +2,7 @@
 #include "workflow/jobs/step_job.h"
 
 #define STOP_GRACE_MS 5000 /* as for other steps */
+#define PERSON_CPU 1000    /* A person's step reserves this many thousandths by default. */
 
 static void derive_tags(const struct process_settings *process, struct job_settings *job, struct arena *arena)
 {
@@ -46,7 +47,7 @@ const struct definition *step_job_derive(const struct definition *process, const
 	job->retries = 0;
 	job->stop_grace = STOP_GRACE_MS;
 	job->timeout = demand->timeout; /* The node enforces it, as it does for other steps. */
-	job->cpu = demand->cpu;
+	job->cpu = demand->cpu == 0 && settings->isolation.is_of_person ? PERSON_CPU : demand->cpu;
 	job->memory = demand->memory;
 	job->resources = step_job_resources(settings, arena);
 	job->exec = settings->exec;

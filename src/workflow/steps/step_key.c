@@ -34,7 +34,7 @@ static const char *const left_out[] = {
 	/* resources and placement */
 	"cpu", "cpu_limit", "memory", "gpus", "resources", "processes", "disk", "root_disk", "ulimits", "placement",
 	"max_per_node", "priority", "concurrency", "rate", "limit_by", "needs", "image_secret", "max_running", "after", "paused",
-	"serial", "delay", "task_ids",
+	"serial", "delay", "task_ids", "partition",
 	/* timeouts and retries */
 	"timeout", "start_timeout", "heartbeat", "register_timeout", "retries", "backoff", "backoff_max", "jitter",
 	"timeout_signal", "fatal_exit_codes", "stop_signal", "stop_grace", "stop_children", "lost_after", "on_lost", "fence", "attached",

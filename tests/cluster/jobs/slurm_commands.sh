@@ -105,7 +105,9 @@ touch "$work/fixed"
 of a job retry "$array" --wait >/dev/null || fail "the retry has failed"
 same "a retry runs only the failed task" "$(attempts "$((raised + 1))")" 0
 
-has "an array that reserves nothing warns" "$(submit --array 2 -- true 2>&1)" "all 2 tasks start at once"
+reserved() { value_of a "SELECT cpu FROM workload WHERE job = $(submit --paused "$@" -- true)"; }
+same "an array reserves a CPU for each task" "$(reserved --array 2)" "$(reserved --array 2 --cpu 1)"
+same "unless it has another limit" "$(reserved --array 0-3%2) $(reserved --array 2 --cpu 0)" "0 0"
 of a node drain a >/dev/null 2>&1
 drained=$(submit --no-wait --cpu 1 -- true)
 same "a drained node has no room" "$(value_of a "SELECT reason FROM workload WHERE job = $drained")" no_room

@@ -32,7 +32,9 @@ ends "$id" failed
 same "the settings take effect" "$(tasks_of "$id") $(of a job logs "$id")" "0 0 b c 64"
 
 printf '#!/bin/sh\n#SBATCH --time=5\ntrue\n' >"$work/slurm.sh"
-has "a script for Slurm names --here" "$(of a submit "$work/slurm.sh" 2>&1)" "--here"
+of a submit "$work/slurm.sh" 2>"$work/said" && fail "a script for Slurm is accepted"
+has "the refusal of a script for Slurm names sbatch" "$(cat "$work/said")" "use sbatch"
+of a submit "$work/slurm.sh" --time-limit 5m 2>"$work/said" || fail "a script for Slurm is refused despite a time limit"
 
 # Indexes, and a limit on running tasks
 array=$(submit --array 3,10-14:2,99%2 -- "echo \$CLUSTERD_TASK; $(gate first)" 2>"$work/said")

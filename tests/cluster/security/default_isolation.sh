@@ -109,6 +109,7 @@ has "trusted work has no sandbox" "$(step ctl 'trusted = true sandbox = true' tr
 } >settings
 [ "$(wc -l <settings)" -gt 100 ] || fail "cannot find the settings in the source"
 while read -r name; do
+	[ "$name" != partition ] || continue # Only a personal token can set it.
 	grep -qE "\b$name = " writer_settings.flow "$here/../security/default_isolation.sh" "$here/../images/writer_images.sh" ||
 		fail "decide what a writer may do with the setting $name, and use it in this test"
 done <settings

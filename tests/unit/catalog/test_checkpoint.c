@@ -272,7 +272,11 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"UPDATE token SET keys = 'k'",
 		"UPDATE token SET namespace = 'n'",
 		"INSERT INTO namespace VALUES ('n', NULL)",
-		"INSERT INTO audit VALUES (1, 1, 't', 'a', 'o')",
+		"INSERT INTO partition VALUES ('p', '*', 0, 1, 1, 1, 1)",
+		"INSERT INTO quota VALUES ('o', 1, 1, 1)",
+		"INSERT INTO account VALUES ('u', 1, 1)",
+		"INSERT INTO step_policy VALUES (1, 'p', '*', 1, 1, '')",
+		"INSERT INTO audit VALUES (1, 1, 't', 'a', 'o', '', NULL)",
 		"INSERT INTO pi_history VALUES (1, 1, 1, 'start', NULL, '{}')",
 		"INSERT INTO timer VALUES (1, 1, 1)",
 		"INSERT INTO signal VALUES (1, 'n', 'k', 1, 'v')",
@@ -347,7 +351,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO rate_value_window VALUES ('p', 1, 1, 1)",
 		"INSERT INTO expired_job VALUES ('j', 1, 1)",
 		"INSERT INTO node_restart VALUES (1, 1)",
-		"INSERT INTO schedule VALUES (1, 0, NULL, NULL)",
+		"INSERT INTO schedule VALUES (1, 0, NULL, NULL, NULL)",
 		"INSERT INTO schedule_queue VALUES (1, 0, 1)",
 		"INSERT INTO schedule_skip VALUES (1, 1, 1, 1, 1, 'paused', NULL)",
 		"INSERT INTO volume VALUES ('j', 'data', 0, 'n', 1, NULL, NULL, NULL)",
@@ -378,7 +382,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 	const char *tables = "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'guard_*'"
 	                     " AND name NOT IN ('call_queue', 'call_lane', 'call_entry', 'call_indexing',"
 	                     " 'call_share', 'task_request')"; /* each server's own */
-	assert_int_equal(outside_number(fixture, tables), 91);
+	assert_int_equal(outside_number(fixture, tables), 95);
 }
 
 static void hash_does_not_depend_on_how_rows_came_there(void **state)

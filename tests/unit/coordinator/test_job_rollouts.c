@@ -308,6 +308,14 @@ static void lost_task_fails_its_job_with_on_lost_fail(void **state)
 	assert_tells(fixture, "SELECT state, error GLOB 'task 0 was lost on a *' FROM job", "failed|1");
 }
 
+static void lost_task_without_retries_fails_by_default(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	serves(fixture, "job once { type = batch exec = [\"x\"] retries = 0 }");
+	is_lost(fixture, 1);
+	assert_tells(fixture, "SELECT state FROM job", "failed");
+}
+
 static void lost_step_with_on_lost_fail_is_not_retried_by_its_workflow(void **state)
 {
 	struct machine_fixture *fixture = *state;
@@ -341,6 +349,7 @@ int main(void)
 		MACHINE_TEST(templates_see_an_endpoint_before_the_commit),
 		MACHINE_TEST(version_2_writes_no_new_rows_and_version_3_adds_the_endpoints),
 		MACHINE_TEST(lost_task_fails_its_job_with_on_lost_fail),
+		MACHINE_TEST(lost_task_without_retries_fails_by_default),
 		MACHINE_TEST(lost_step_with_on_lost_fail_is_not_retried_by_its_workflow),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -118,6 +118,87 @@ static void a_job_runs_at_most_its_limit_of_tasks(void **state)
 	assert_int_equal(next(fixture), 0);
 }
 
+/* The context is the quota of ann. Nobody else has one. */
+static struct quota quota_of_ann(void *context, struct slice owner)
+{
+	return slice_is(owner, "ann") ? *(struct quota *)context : NO_QUOTA;
+}
+
+static uint32_t count_placed(struct fixture *fixture, uint64_t job)
+{
+	uint32_t count = 0;
+	for (uint64_t placed; (placed = next(fixture)) != 0;)
+		count += placed == job;
+	return count;
+}
+
+static void a_quota_caps_an_owner_and_follows_its_changes(void **state)
+{
+	struct fixture *fixture = *state;
+	struct quota quota = {{2000, POLICY_NONE, POLICY_NONE}};
+	scheduler_set_quotas(fixture->scheduler, quota_of_ann, &quota);
+	add_root_node(fixture, 1);
+	add_root_node(fixture, 2);
+	add(fixture, 1, personal(fixture, "ann", 1, 100), 0, 0);
+	assert_int_equal(count_placed(fixture, 1), 2);
+	assert_string_equal(explained(fixture, 1), "quota: ann may reserve 2 CPUs at a time, and has reserved 2 CPUs.\n");
+	add(fixture, 2, personal(fixture, "bob", 1, 3), 0, 0);
+	assert_int_equal(count_placed(fixture, 2), 3);
+	scheduler_released(fixture->scheduler, 1);
+	assert_int_equal(count_placed(fixture, 1), 1);
+	quota.of[QUOTA_CPU] = 4000;
+	scheduler_set_quotas(fixture->scheduler, quota_of_ann, &quota);
+	assert_int_equal(count_placed(fixture, 1), 2);
+	quota.of[QUOTA_CPU] = 1000;
+	scheduler_set_quotas(fixture->scheduler, quota_of_ann, &quota);
+	scheduler_released(fixture->scheduler, 2);
+	assert_int_equal(next(fixture), 0);
+	assert_int_equal(scheduler_used_by(fixture->scheduler, SLICE("ann")).of[QUOTA_CPU], 3000);
+}
+
+static void a_used_quota_of_gpus_lets_other_jobs_of_that_owner_run(void **state)
+{
+	static struct resource_amount gpu = {{"gpu", 3}, 1};
+	struct fixture *fixture = *state;
+	struct quota quota = {{POLICY_NONE, POLICY_NONE, 1}};
+	struct job_settings *training = personal(fixture, "ann", 1, 2);
+	struct scheduler_node node = node_like(1);
+	const struct slice tag = SLICE(TAG_PEOPLE ANY_PERSON);
+	node.tags = &tag;
+	node.tag_count = 1;
+	node.resources = SLICE("gpu=0,1");
+	training->resources = (struct resource_request){&gpu, 1};
+	scheduler_node_set(fixture->scheduler, &node);
+	scheduler_set_quotas(fixture->scheduler, quota_of_ann, &quota);
+	add(fixture, 1, training, 0, 0);
+	assert_int_equal(count_placed(fixture, 1), 1);
+	assert_true(scheduler_is_over_quota(fixture->scheduler, 1));
+	add(fixture, 2, personal(fixture, "ann", 1, 2), 0, 0);
+	assert_int_equal(count_placed(fixture, 2), 2);
+}
+
+static void a_task_over_its_quota_holds_no_node(void **state)
+{
+	struct fixture *fixture = *state;
+	struct quota quota = {{4000, POLICY_NONE, POLICY_NONE}};
+	const struct job_settings *small = personal(fixture, "bob", 1, 1);
+	fixture->now = 1000;
+	scheduler_set_quotas(fixture->scheduler, quota_of_ann, &quota);
+	add_root_node(fixture, 1);
+	add(fixture, 100, personal(fixture, "ann", 1, 1), 0, 0);
+	assert_int_equal(next(fixture), 100);
+	add(fixture, LARGE, personal(fixture, "ann", 4, 1), 0, 0);
+	for (uint64_t job = 1; job <= 9; job++) {
+		add(fixture, job, small, 0, 0);
+		assert_int_equal(next(fixture), job);
+		pass(fixture, SCHEDULER_OVERTAKEN_MS);
+		assert_int_equal(holder(fixture), 0);
+		end(fixture, job);
+	}
+	end(fixture, 100);
+	assert_int_equal(next(fixture), LARGE);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, scheduler_setup, scheduler_teardown)
 
 int main(void)
@@ -129,6 +210,9 @@ int main(void)
 		TEST(a_large_personal_job_holds_a_node_against_small_ones),
 		TEST(a_node_without_the_right_gets_no_personal_job),
 		TEST(a_job_runs_at_most_its_limit_of_tasks),
+		TEST(a_quota_caps_an_owner_and_follows_its_changes),
+		TEST(a_used_quota_of_gpus_lets_other_jobs_of_that_owner_run),
+		TEST(a_task_over_its_quota_holds_no_node),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -104,7 +104,8 @@ static const struct command_line commands[] = {
 		.flags =
 			{
 				{"--deadline", NULL, "D",
-                                 "how long to wait before stopping the remaining tasks (default 1h)"},
+                                 "how long to wait before stopping the remaining tasks (default 1h, and no "
+                                 "limit for personal jobs)"},
 				{"--cancel", NULL, NULL, "cancel the drain and use the node again"},
 				{"--detach", NULL, NULL, "do not wait for the drain to finish"},
 				{"--steps", NULL, NULL, "also wait, until the deadline, for the steps that run there"},
@@ -122,7 +123,7 @@ static const struct command_line commands[] = {
 		.flags =
 			{
 				{"--to", NULL, "OTHER", "the node that gets the data (default: any that can take it)"},
-				{"--deadline", NULL, "D", "how long batch tasks and steps may continue (default 1h)"},
+				{"--deadline", NULL, "D", "how long tasks and steps may continue (default as for `node drain`)"},
 			},
 		.run = run_node_retire,
 	},

@@ -14,7 +14,7 @@ static bool is_for_whole_cluster(const struct command_line *command)
 {
 	static const char *const nouns[] = {
 		"backup",   "ingress", "notices", "heartbeat", "registry",       "node",   "member", "machine",
-		"snapshot", "store",   "recover", "host-path", "cluster-secret", "copies", "doctor", "slurm"};
+		"snapshot", "store",   "recover", "host-path", "cluster-secret", "copies", "doctor", "slurm", "partition", "quota"};
 	struct slice first = {command->words, strcspn(command->words, " ")};
 	for (size_t i = 0; i < sizeof nouns / sizeof *nouns; i++) {
 		if (slice_is(first, nouns[i]))

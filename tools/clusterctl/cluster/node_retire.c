@@ -168,7 +168,9 @@ int run_node_retire(struct context *context, const struct arguments *arguments)
 		code = move_volumes(&retirement);
 	if (code == 0)
 		code = call_command(context, "node drain", LIST(retirement.name),
-		                    LIST("--steps", "", "--deadline", flag_or(arguments, "--deadline", "1h")));
+		                    flag_given(arguments, "--deadline")
+		                            ? LIST("--steps", "", "--deadline", flag_value(arguments, "--deadline"))
+		                            : LIST("--steps", ""));
 	if (code == 0)
 		code = move_volumes(&retirement);
 	if (code == 0 && (code = look(&retirement)) == 0)

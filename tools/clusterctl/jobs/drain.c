@@ -210,6 +210,7 @@ int run_node_drain(struct context *context, const struct arguments *arguments)
 		return FAIL_WITH(EXIT_USAGE, "--deadline must be a duration such as 30s or 1h, not \"%s\"", deadline);
 	body.member = unconst(arguments->values[0]);
 	body.within_ms = (uint64_t)within;
+	body.awaits_people = deadline == NULL;
 	body.cancel = flag_given(arguments, "--cancel");
 	body.force = flag_given(arguments, "--force");
 	bool waits = !body.cancel && !flag_given(arguments, "--detach");

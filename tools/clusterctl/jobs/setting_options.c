@@ -7,6 +7,7 @@
 #include "base/duration.h"
 #include "base/json.h"
 #include "base/memory.h"
+#include "records/policy.h"
 #include "workflow/jobs/changed_settings.h"
 #include "workflow/jobs/job_outcomes.h"
 #include "workflow/types/quantity.h"
@@ -174,9 +175,22 @@ static bool read_after(const struct arguments *arguments, struct arena *arena, s
 	return is_valid;
 }
 
+static bool read_partition(const char *name, struct arena *arena, struct submitted_settings *settings)
+{
+	struct error error;
+	char quoted[PARTITION_NAME_MAX + 3];
+	if (name == NULL)
+		return true;
+	if (partition_check_name(slice_of(name), &error) != 0)
+		return FAIL_WITH(false, "--partition: %s", error.text);
+	snprintf(quoted, sizeof quoted, "\"%s\"", name);
+	return add(arena, settings, "partition", slice_of(quoted));
+}
+
 bool options_read_settings(const struct arguments *arguments, struct arena *arena, struct submitted_settings *settings)
 {
 	bool is_valid = read_resources(arguments, settings) &&
+	                read_partition(flag_value(arguments, "--partition"), arena, settings) &&
 	                (!is_given(arguments, "--after") || read_after(arguments, arena, settings)) &&
 	                (!is_given(arguments, "--paused") || add(arena, settings, "paused", SLICE("true")));
 	FLAG_EACH (given, arguments, "--set")

@@ -62,7 +62,7 @@ static int look_at_file(struct submission *submission)
 }
 
 /* Such lines count only among the comments at the top of a script. */
-static void warn_of_slurm_lines(const char *path, bool is_here)
+static bool has_slurm_lines(const char *path)
 {
 	struct stat status;
 	FILE *file = stat(path, &status) == 0 && S_ISREG(status.st_mode) ? fopen(path, "re") : NULL;
@@ -70,15 +70,24 @@ static void warn_of_slurm_lines(const char *path, bool is_here)
 	size_t capacity = 0;
 	bool has_any = false;
 	if (file == NULL)
-		return;
+		return false;
 	for (int first; !has_any && (first = getc(file)) > 0 && strchr("# \t\r\n", first) != NULL;)
 		has_any = first == '#' && getline(&line, &capacity, file) > 0 && strncmp(line, "SBATCH", strlen("SBATCH")) == 0;
-	if (has_any)
-		print_error("warning: the #SBATCH lines of %s have no effect; use sbatch from `clusterctl slurm install`, or give options "
-		            "such as --cpu and --time-limit%s", path,
-		            is_here ? "" : ". The job runs in a directory of its own; to run it in this directory, add --here");
 	free(line);
 	fclose(file);
+	return has_any;
+}
+
+static int check_slurm_lines(const char *path, const struct submit_options *options)
+{
+	const char *directory = options->is_here ? "" : ". The job runs in a directory of its own; to run it in this directory, add --here";
+	if (!has_slurm_lines(path))
+		return 0;
+	if (!options->is_sized)
+		return FAIL_WITH(EXIT_USAGE, "`submit` does not read the #SBATCH lines of %s; use sbatch from `clusterctl slurm install`, "
+		                 "or give options such as --cpu and --time-limit%s", path, directory);
+	print_error("warning: the #SBATCH lines of %s have no effect, unlike with sbatch%s", path, directory);
+	return 0;
 }
 
 /* --- nodes --------------------------------------------------------------------------------------------------------- */
@@ -426,12 +435,8 @@ int run_submit(struct context *context, const struct arguments *arguments)
 	if (code == 0 && submission.options.reserves && submission.options.node_count > 1 && !submission.options.is_array &&
 	    !flag_given(arguments, "--executors"))
 		print_error("warning: --on runs one task for each of its nodes; add --executors 1 to run the program once");
-	if (code == 0 && submission.options.is_array && !submission.options.reserves && submission.options.tasks > 1 &&
-	    !submit_has_setting(&submission.options.settings, "max_running"))
-		print_error("warning: all %" PRIu64 " tasks start at once, whatever else runs, because they reserve nothing; "
-		            "give --cpu or --memory", submission.options.tasks);
 	if (code == 0)
-		warn_of_slurm_lines(submission.path, submission.options.is_here);
+		code = check_slurm_lines(submission.path, &submission.options);
 	if (code == 0 && submission.options.is_here) {
 		const struct submitted_program program = describe(&submission, arguments);
 		code = submit_here(context, arguments, &program);

@@ -24,6 +24,7 @@ struct command_parts {
 	struct buffer script;
 	struct buffer words;
 	struct buffer variables;
+	bool appends;
 };
 
 static void append_entry(struct buffer *list, const char *entry)
@@ -108,8 +109,10 @@ static int read_variables(struct context *context, const struct deploy_texts *ad
 
 /* --- The output files --- */
 
-static int check_pattern(const struct arguments *arguments, const char *option, const char *pattern, uint64_t tasks)
+/* Tasks that share a file must append to it, or else each would erase the output of the others. */
+static int check_pattern(const struct arguments *arguments, const char *option, uint64_t tasks, bool *appends)
 {
+	const char *pattern = flag_value(arguments, option);
 	struct buffer paths[2] = {BUFFER_EMPTY, BUFFER_EMPTY};
 	struct error error;
 	int code = 0;
@@ -122,11 +125,8 @@ static int check_pattern(const struct arguments *arguments, const char *option, 
 		if (personal_output_name(slice_of(pattern), false, &names, &paths[task], &error) != 0)
 			code = FAIL_WITH(EXIT_USAGE, "%s: %s", option, error.text);
 	}
-	if (code == 0 && tasks > 1 && !flag_given(arguments, "--append") && strcmp(pattern, "/dev/null") != 0 &&
-	    slice_equal(buffer_slice(&paths[0]), buffer_slice(&paths[1])))
-		print_error("warning: each task empties the file of %s when it starts; put %%t into its name, or give "
-		            "--append",
-		            option);
+	*appends |= tasks > 1 && strcmp(pattern, "/dev/null") != 0 &&
+	            slice_equal(buffer_slice(&paths[0]), buffer_slice(&paths[1]));
 	buffer_finish(&paths[0]);
 	buffer_finish(&paths[1]);
 	return code;
@@ -180,7 +180,7 @@ static int send_job(struct context *context, const struct arguments *arguments, 
 	input.variables = to_bytes(buffer_slice(&parts->variables));
 	input.output = to_bytes(slice_of(flag_or(arguments, "--stdout", "")));
 	input.errors = to_bytes(slice_of(flag_or(arguments, "--stderr", "")));
-	input.appends = flag_given(arguments, "--append");
+	input.appends = parts->appends;
 	submit_write_settings(program, &settings);
 	int code = submit_personal(context, program->name, buffer_string(&settings), &input, &id);
 	buffer_finish(&settings);
@@ -193,12 +193,11 @@ static int send_job(struct context *context, const struct arguments *arguments, 
 
 int submit_here(struct context *context, const struct arguments *arguments, const struct submitted_program *program)
 {
-	struct command_parts parts = {BUFFER_EMPTY, BUFFER_EMPTY, BUFFER_EMPTY};
+	struct command_parts parts = {BUFFER_EMPTY, BUFFER_EMPTY, BUFFER_EMPTY, flag_given(arguments, "--append")};
 	if (personal_check_label(slice_of(program->name), &context->error) != 0)
 		return FAIL_WITH(EXIT_USAGE, "%s; give --name", context->error.text);
-	int code = check_pattern(arguments, "--stdout", flag_value(arguments, "--stdout"), program->tasks);
-	code = code != 0 ? code
-	                 : check_pattern(arguments, "--stderr", flag_value(arguments, "--stderr"), program->tasks);
+	int code = check_pattern(arguments, "--stdout", program->tasks, &parts.appends);
+	code = code != 0 ? code : check_pattern(arguments, "--stderr", program->tasks, &parts.appends);
 	code = code != 0 ? code : need_client(context); /* The variables of --env must not change where it connects. */
 	code = code != 0 ? code : read_variables(context, &program->settings.env, &parts.variables);
 	code = code != 0 ? code : read_program(arguments->values[0], &parts);

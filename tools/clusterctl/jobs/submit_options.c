@@ -97,8 +97,10 @@ static bool read_settings(const struct arguments *arguments, struct submit_optio
 	struct submitted_settings *settings = &options->settings;
 	if (!options_read_settings(arguments, &options->arena, settings))
 		return false;
-	options->reserves = options->is_here || settings->cpu != 0 || settings->memory != 0 || settings->gpus != 0 ||
-	                    has_any(settings, (const char *const[]){"cpu", "memory", "gpus", "resources", NULL});
+	bool names_resources = settings->cpu != 0 || settings->memory != 0 || settings->gpus != 0 ||
+	                       has_any(settings, (const char *const[]){"cpu", "memory", "gpus", "resources", NULL});
+	options->reserves = options->is_here || names_resources;
+	options->is_sized = names_resources || settings->timeout != 0 || submit_has_setting(settings, "timeout");
 	return options_read_pairs(arguments, "--env", "", &options->arena, &settings->env) && keeps_task_index(&settings->env);
 }
 
@@ -112,7 +114,15 @@ static bool read_array(const struct arguments *arguments, struct submit_options 
 		return true;
 	if (flag_given(arguments, "--executors") || options->group != NULL)
 		return FAIL_WITH(false, "--array runs independent tasks, so it cannot be combined with --executors or --group");
-	return options_read_array(size, &options->arena, &options->settings, &options->tasks);
+	if (!options_read_array(size, &options->arena, &options->settings, &options->tasks))
+		return false;
+	/* Otherwise nothing would keep all tasks from starting at once. */
+	if (!flag_given(arguments, "--cpu") && options->settings.memory == 0 &&
+	    !has_any(&options->settings, (const char *const[]){"cpu", "memory", "max_running", NULL})) {
+		options->settings.cpu = 1000;
+		options->reserves = true;
+	}
+	return true;
 }
 
 /* A randomly placed task preempts nothing, and takes a part of a node that a larger request could have had whole. */
@@ -154,6 +164,8 @@ bool submit_options_read(const struct arguments *arguments, struct submit_option
 	if (!options->is_here && (flag_given(arguments, "--stdout") || flag_given(arguments, "--stderr") ||
 	                          flag_given(arguments, "--append")))
 		return FAIL_WITH(false, "--stdout, --stderr and --append need --here; `job logs` has the output of other jobs");
+	if (!options->is_here && flag_given(arguments, "--partition"))
+		return FAIL_WITH(false, "--partition needs --here, because only personal jobs are in a partition");
 	if (name == NULL && options->is_here)
 		name = strrchr(arguments->values[0], '/') != NULL ? strrchr(arguments->values[0], '/') + 1 : arguments->values[0];
 	options->name = name != NULL ? mem_string(name) : name_of(arguments->values[0]);

@@ -19,6 +19,7 @@ struct submit_options {
 	bool is_here;          /* The job is personal, and `name` is its label. */
 	bool no_wait;
 	bool reserves;         /* CPUs, memory or GPUs */
+	bool is_sized;         /* An option gives resources or a time limit. */
 	struct submitted_settings settings;
 	struct arena arena;
 };

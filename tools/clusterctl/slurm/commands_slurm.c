@@ -34,7 +34,8 @@ const struct slurm_command slurm_commands[] = {
 	{"seff", SEFF, "ID", run_seff},
 	{"scancel", SCANCEL, "[OPTION…] [ID…]", run_scancel},
 	{"sinfo", SINFO, "[OPTION…]", run_sinfo},
-	{"scontrol", SCONTROL, "show job|node|partition|config|hostnames [NAME] | hold|release|requeue ID…",
+	{"scontrol", SCONTROL,
+         "show job|node|partition|config|hostnames [NAME] | hold|uhold|release|requeue ID… | update JobId=ID NAME=VALUE…",
          run_scontrol},
 	{"sacctmgr", SACCTMGR, "list …", run_accounts},
 	{"sshare", SSHARE, "[OPTION…]", run_accounts},
@@ -73,7 +74,7 @@ static int run_named(const struct slurm_command *command, int argc, char **argv)
 bool slurm_main(int argc, char **argv, int *ret_code)
 {
 	const struct slurm_command *command = slurm_commands;
-	if (argc > 2 && strcmp(argv[1], RUNNER_ARGUMENT) == 0)
+	if (argc > 2 && is_among(argv[1], RUNNER_ARGUMENT "," SCRIPT_COPY_ARGUMENT))
 		*ret_code = runner_main(argv + 2);
 	else {
 		while (command->name != NULL && (argc == 0 || strcmp(basename(argv[0]), command->name) != 0))

@@ -2,6 +2,7 @@
 #include "job_fields.h"
 
 #include "runner.h"
+#include "waiting_reason.h"
 
 #include "os/clock.h"
 #include "process/unix_user.h"
@@ -16,17 +17,12 @@
 
 #define DATE_SIZE 256
 
-static const char *reason_of(const struct slurm_row *row)
+static const char *reason_of(struct context *context, const struct slurm_row *row)
 {
 	const struct slurm_job *job = row->job;
-	uint64_t most = job->settings->max_running;
 	switch (row->state) {
 	case STATE_PENDING:
-		return job->is_held                                                                    ? "JobHeldUser"
-		       : job->awaits_others || job->awaits_namesake                                    ? "Dependency"
-		       : job->submitted + job->settings->delay > wall_ms() && job->settings->delay > 0 ? "BeginTime"
-		       : most != 0 && job->running >= most ? "JobArrayTaskLimit"
-		                                           : "Resources";
+		return slurm_waiting_reason(context, job);
 	case STATE_CANCELLED:
 		return job->is_failed && job->next_task == 0 ? "DependencyNeverSatisfied" : "None";
 	case STATE_FAILED:
@@ -117,11 +113,18 @@ static void append_setting(const struct slurm_row *row, enum job_value value, st
 	const struct job_settings *settings = row->job->settings;
 	for (uint32_t i = 0; value == VALUE_ASKED_NODES && i < settings->node_count; i++)
 		buffer_format(out, "%s%.*s", i > 0 ? "," : "", SLICE_ARGS(settings->nodes[i]));
-	for (uint32_t i = 0;
-	     value == VALUE_FEATURES && i < settings->on_count &&
-	     !(settings->on[i].without && slice_equal(settings->on[i].text, job_tag_before(FEATURE_PERSONAL_GROUPS)));
-	     i++)
-		buffer_format(out, "%s%.*s", i > 0 ? "&" : "", SLICE_ARGS(settings->on[i].text));
+	/* The tag of a declared partition is the last of those that do not keep the job off old nodes. */
+	const struct job_tag *previous = NULL;
+	size_t begin = out->size;
+	for (uint32_t i = 0; value == VALUE_FEATURES && i < settings->on_count; i++) {
+		struct slice tag = settings->on[i].text;
+		if (tag.size > strlen(TAG_BEFORE) && memcmp(tag.data, TAG_BEFORE, strlen(TAG_BEFORE)) == 0)
+			continue;
+		const struct job_tag *shown = settings->partition.size != 0 ? previous : &settings->on[i];
+		if (shown != NULL)
+			buffer_format(out, "%s%.*s", out->size > begin ? "&" : "", SLICE_ARGS(shown->text));
+		previous = &settings->on[i];
+	}
 	for (uint32_t i = 0; value == VALUE_DEPENDENCY && row->job->awaits_others && i < settings->after_count; i++)
 		buffer_format(out, "%s%s:%" PRIu64 "%s(unfulfilled)", i > 0 ? "," : "",
 		              slurm_dependency_names[settings->after[i].outcome], settings->after[i].job,
@@ -168,14 +171,14 @@ static const char *find_text(struct context *context, const struct slurm_row *ro
 	case VALUE_SHORT_STATE:
 		return slurm_state_names[row->state][value == VALUE_SHORT_STATE];
 	case VALUE_REASON:
-		return reason_of(row);
+		return reason_of(context, row);
 	case VALUE_NODE:
 		return row->node;
 	case VALUE_FIRST_NODE:
 		return slurm_row_member(row, 0)->node;
 	case VALUE_NODE_OR_REASON:
-		buffer_format(out, "(%s)", reason_of(row));
-		return strcmp(reason_of(row), "None") != 0 ? NULL : row->node != NULL ? row->node : "";
+		buffer_format(out, "(%s)", reason_of(context, row));
+		return strcmp(reason_of(context, row), "None") != 0 ? NULL : row->node != NULL ? row->node : "";
 	case VALUE_EXIT_CODE:
 		buffer_format(out, "%d:%d", hides_exit ? 0 : row->exit_code, hides_exit ? 0 : row->exit_signal);
 		return row->state == STATE_OUT_OF_MEMORY ? "0:125" : NULL;

@@ -124,12 +124,14 @@ bool job_filter_has_task(const struct job_filter *filter, uint64_t job, uint32_t
 	return filter->id_count == 0;
 }
 
-/* Every job is in the default partition, and also in that of each tag that it requires. */
+/* A job without a declared partition is in the default one, and also in that of each tag that it requires. */
 bool job_filter_has_row(const struct job_filter *filter, const struct slurm_row *row)
 {
 	const struct job_settings *settings = row->job->settings;
-	bool is_in_partition = filter->partitions.count == 0 || list_has(filter->partitions, DEFAULT_PARTITION);
-	for (uint32_t i = 0; i < settings->on_count && !is_in_partition; i++)
+	bool is_declared = settings->partition.size != 0;
+	bool is_in_partition = filter->partitions.count == 0 ||
+	                       list_has(filter->partitions, is_declared ? row->job->partition : DEFAULT_PARTITION);
+	for (uint32_t i = 0; i < settings->on_count && !is_in_partition && !is_declared; i++)
 		is_in_partition = !settings->on[i].without &&
 		                  list_has(filter->partitions, arena_string(&slurm_arena, settings->on[i].text));
 	bool is_on_node = filter->nodes.count == 0;

@@ -1,5 +1,4 @@
-/* The nodes as Slurm's commands see them. Every tag is a partition and a feature, and the default partition has all
- * nodes except those that take only work which selects them. */
+/* The nodes as Slurm's commands see them. Every tag is a feature. */
 #ifndef CLUSTERCTL_SLURM_NODES_H
 #define CLUSTERCTL_SLURM_NODES_H
 

@@ -50,7 +50,7 @@ const struct slurm_option slurm_options[] = {
 	WHOLE("dependency", 'd', "LIST", JOB, "`afterok`, `afternotok`, `afterany` and `aftercorr` with the ids of whole jobs, "
 	      "and `singleton`"),
 	WHOLE("hold", 'H', NULL, JOB, "the job waits for `scontrol release`"),
-	WHOLE("partition", 'p', "LIST", JOB, "a tag that the node must have; of several, the first with a node that fits",
+	WHOLE("partition", 'p', "LIST", JOB, "the partition; of several, the first that can run the job",
 	     .variable = "PARTITION"),
 	WHOLE("constraint", 'C', "TAGS", JOB, "tags joined by `&` (all of them) or by `|` (any)", .variable = "CONSTRAINT"),
 	TAKE("nodelist", 'w', "HOSTS", JOB, "the nodes to use; with a smaller `--nodes`, any of them"),
@@ -106,7 +106,7 @@ const struct slurm_option slurm_options[] = {
 	REFUSE("spread-job", 0, NULL, JOB, "use `--nodes`"),
 	REFUSE("multi-prog", 0, NULL, SRUN, "choose the program by SLURM_PROCID in a script"),
 	REFUSE("overcommit", 'O', NULL, JOB, "ask for fewer tasks, or use `srun --overlap`"),
-	REFUSE("reservation", 0, "NAME", JOB, "there are no reservations; give the nodes a tag, and use it as the partition",
+	REFUSE("reservation", 0, "NAME", JOB, "there are no reservations; give the nodes a tag, and make a partition of it",
 	       .variable = "RESERVATION"),
 	REFUSE("deadline", 0, "TIME", JOB, "use `--time`"),
 	REFUSE("immediate", 'I', "[SECONDS]", SRUN, "run `srun` under `timeout`"),

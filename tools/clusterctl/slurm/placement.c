@@ -1,5 +1,4 @@
 /* Translates partitions, constraints and lists of nodes into the settings `on` and `nodes`. See request.h. */
-#include "nodes.h"
 #include "request.h"
 
 #include "apps/job_text.h"
@@ -12,14 +11,16 @@ struct wishes {
 	const struct slurm_resources *resources;
 	struct slurm_list all_tags, any_tags, named, excluded;
 	bool is_exclusive;
+	struct slurm_partitions partitions;
 };
 
-static bool fits(const struct wishes *wishes, const char *partition, const struct slurm_node *node)
+static bool fits(const struct wishes *wishes, const struct partition *partition, const struct slurm_node *node)
 {
 	const struct slurm_resources *resources = wishes->resources;
-	bool is_default = strcmp(partition, DEFAULT_PARTITION) == 0, has_any = wishes->any_tags.count == 0;
-	bool is_selected = !is_default || wishes->all_tags.count + wishes->any_tags.count + wishes->named.count > 0;
-	bool fits = (is_default || slurm_node_has(node, partition)) && (is_selected || !node->only_selected) &&
+	bool has_any = wishes->any_tags.count == 0;
+	bool is_selected = !wishes->partitions.are_declared && partition->is_default &&
+	                   wishes->all_tags.count + wishes->any_tags.count + wishes->named.count > 0;
+	bool fits = (is_selected || slurm_partition_has(partition, node)) &&
 	            (wishes->named.count == 0 || list_has(wishes->named, node->name)) &&
 	            !list_has(wishes->excluded, node->name) && node->cpus >= resources->cpus &&
 	            node->megabytes >= resources->megabytes && slurm_node_count(node, "gpu") >= resources->gpus;
@@ -78,7 +79,7 @@ static bool is_equal(const struct slurm_node *one, const struct slurm_node *othe
 }
 
 /* An exclusive job reserves the same on all its nodes, so they must be equal. */
-static bool has_enough(const struct wishes *wishes, const char *partition, const struct slurm_node *example)
+static bool has_enough(const struct wishes *wishes, const struct partition *partition, const struct slurm_node *example)
 {
 	uint64_t count = 0;
 	for (const struct slurm_node *node = wishes->nodes; node->name != NULL && count < wishes->resources->nodes;
@@ -88,7 +89,7 @@ static bool has_enough(const struct wishes *wishes, const char *partition, const
 }
 
 /* Returns the fitting node with the fewest CPUs, and of those the one with the least memory. Returns NULL if too few fit. */
-static const struct slurm_node *find_smallest(const struct wishes *wishes, const char *partition)
+static const struct slurm_node *find_smallest(const struct wishes *wishes, const struct partition *partition)
 {
 	const struct slurm_node *smallest = NULL;
 	for (const struct slurm_node *node = wishes->nodes; node->name != NULL; node++) {
@@ -123,8 +124,10 @@ static void write_settings(struct slurm_request *request, const struct wishes *w
                            const struct slurm_node *smallest)
 {
 	struct slurm_list tags = {0}, names = {0};
-	if (strcmp(request->partition, DEFAULT_PARTITION) != 0)
-		list_add(&tags, request->partition); /* Listings take the first tag for the partition. */
+	if (wishes->partitions.are_declared)
+		job_text_set(request->settings, "partition", "\"%s\"", request->partition->name);
+	else if (!request->partition->is_default)
+		list_add(&tags, request->partition->tag); /* Listings take the first tag for the partition. */
 	LIST_EACH (tag, wishes->all_tags) {
 		if (!list_has(tags, tag))
 			list_add(&tags, tag);
@@ -141,32 +144,56 @@ static void write_settings(struct slurm_request *request, const struct wishes *w
 	job_text_set(request->settings, "placement", "pack");
 }
 
+static bool is_within_ceilings(const struct slurm_request *request)
+{
+	const struct partition *partition = request->partition;
+	return (partition->max_time_ms == POLICY_NONE || request->time_limit <= partition->max_time_ms) &&
+	       (partition->max_memory == POLICY_NONE ||
+	        request->resources.megabytes <= (uint64_t)partition->max_memory / MEBIBYTE);
+}
+
+/* Takes the first partition with a node that fits. The leader refuses an excess, so that decides only among several. */
+static int choose_partition(struct slurm_request *request, const struct wishes *wishes,
+                            const struct slurm_node **ret_smallest)
+{
+	struct slurm_list names = list_split(slurm_option(request->arguments, "partition"), ",");
+	const struct partition *usual = slurm_partition_named(&wishes->partitions, wishes->nodes, NULL);
+	if (names.count == 0 && usual == NULL)
+		return slurm_error(SUBMISSION_FAILED "No partition specified or system default partition");
+	if (names.count == 0)
+		list_add(&names, usual->name);
+	LIST_EACH (name, names) {
+		if (slurm_partition_named(&wishes->partitions, wishes->nodes, name) != NULL)
+			continue;
+		slurm_error("invalid partition specified: %s", name);
+		return slurm_error(SUBMISSION_FAILED "Invalid partition name specified");
+	}
+	for (size_t i = 0; i < 2 * names.count; i++) {
+		request->partition = slurm_partition_named(&wishes->partitions, wishes->nodes, names.all[i % names.count]);
+		*ret_smallest = spread(request, wishes);
+		if (*ret_smallest != NULL && is_within_ceilings(request))
+			return 0;
+		if (*ret_smallest != NULL && i >= names.count)
+			return slurm_option(request->arguments, "test-only") == NULL
+			               ? 0
+			               : slurm_error("the job exceeds a ceiling; see scontrol show partition %s",
+			                             request->partition->name);
+	}
+	slurm_error("too few suitable nodes have that many CPUs, GPUs or so much memory; see sinfo -N -o \"%%N %%P %%c %%m "
+	            "%%G\"");
+	return slurm_error(SUBMISSION_FAILED "Requested node configuration is not available");
+}
+
 int slurm_request_place(struct context *context, struct slurm_request *request)
 {
 	struct slurm_resources *resources = &request->resources;
-	struct slurm_list partitions = list_split(slurm_option(request->arguments, "partition"), ",");
 	struct wishes wishes = {.nodes = slurm_nodes_load(context), .resources = resources};
 	const struct slurm_node *smallest = NULL;
 	bool is_exclusive = wishes.is_exclusive = slurm_option(request->arguments, "exclusive") != NULL;
-	if (wishes.nodes == NULL || read_wishes(request->arguments, &wishes) != 0)
+	if (wishes.nodes == NULL || slurm_partitions_load(context, wishes.nodes, &wishes.partitions) != 0 ||
+	    read_wishes(request->arguments, &wishes) != 0 || choose_partition(request, &wishes, &smallest) != 0)
 		return EXIT_FAILED;
-	const char *unknown = find_unknown(wishes.nodes, partitions, true);
-	if (unknown != NULL) {
-		slurm_error("invalid partition specified: %s", unknown);
-		return slurm_error(SUBMISSION_FAILED "Invalid partition name specified");
-	}
-	if (partitions.count == 0)
-		list_add(&partitions, DEFAULT_PARTITION);
-	for (size_t i = 0; i < partitions.count && smallest == NULL; i++) {
-		request->partition = partitions.all[i];
-		smallest = spread(request, &wishes);
-	}
-	if (smallest == NULL) {
-		slurm_error(
-			"too few suitable nodes have that many CPUs, GPUs or so much memory; see sinfo -N -o \"%%N %%P "
-			"%%c %%m %%G\"");
-		return slurm_error(SUBMISSION_FAILED "Requested node configuration is not available");
-	}
+	request->is_in_policy = wishes.partitions.are_declared;
 	resources->cpus = is_exclusive ? smallest->cpus : resources->cpus;
 	resources->gpus = is_exclusive ? slurm_node_count(smallest, "gpu") : resources->gpus;
 	if (is_exclusive && resources->megabytes_per_cpu + resources->megabytes_per_gpu != 0)
@@ -174,6 +201,9 @@ int slurm_request_place(struct context *context, struct slurm_request *request)
 		                       resources->megabytes_per_gpu * resources->gpus;
 	if (resources->wants_all_memory || resources->megabytes > smallest->megabytes)
 		resources->megabytes = smallest->megabytes;
+	if (resources->wants_all_memory && request->partition->max_memory != POLICY_NONE &&
+	    resources->megabytes > (uint64_t)request->partition->max_memory / MEBIBYTE)
+		resources->megabytes = (uint64_t)request->partition->max_memory / MEBIBYTE;
 	write_settings(request, &wishes, smallest);
 	return 0;
 }

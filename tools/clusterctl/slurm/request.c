@@ -5,12 +5,13 @@
 #include "jobs/submit_here.h"
 #include "jobs.h"
 #include "runner.h"
-#include "workflows/registration.h"
 
 #include "apps/job_text.h"
 #include "os/clock.h"
 #include "records/bytes.h"
+#include "records/version.h"
 #include "workflow/jobs/job_outcomes.h"
+#include "workflow/jobs/personal_settings.h"
 
 #include <inttypes.h>
 #include <limits.h>
@@ -151,8 +152,8 @@ static void write_resources(struct slurm_request *request)
 		job_text_set(request->settings, "memory", "%" PRIu64, resources->megabytes * MEBIBYTE);
 	if (resources->gpus != 0)
 		job_text_set(request->settings, "gpus", "%" PRIu64, resources->gpus);
-	if (resources->minutes != 0)
-		job_text_set(request->settings, "timeout", "%" PRIu64 "m", resources->minutes);
+	if (request->time_limit != 0 && (request->time_limit != NO_TIME_LIMIT || request->is_in_policy))
+		job_text_set(request->settings, "timeout", "%s", DURATION_WORD(request->time_limit));
 	for (size_t i = 0; i < resources->other_names.count;
 	     i++) /* A node has each of these names, so they are valid. */
 		list_add(&members, slurm_text("%s: %s", resources->other_names.all[i], resources->other_counts.all[i]));
@@ -181,9 +182,9 @@ static int write_begin(struct slurm_request *request, const char *text)
 /* An ordinary job must still be accepted during an upgrade, before the cluster knows these settings. */
 static int write_newer_settings(struct context *context, struct slurm_request *request)
 {
-	int is_new = cluster_has_feature(context, FEATURE_PERSONAL_GROUPS);
+	int is_new = slurm_cluster_has(context, FEATURE_PERSONAL_GROUPS);
 	if (is_new < 0)
-		return slurm_report(context);
+		return EXIT_FAILED;
 	request->has_task_ids = is_new && request->indexes.tasks != 0;
 	if (request->has_task_ids)
 		job_text_set(request->settings, "task_ids", "true");
@@ -220,11 +221,13 @@ static int describe_warning(struct slurm_request *request, const char *text)
 	    (at != NULL && !slurm_read_number(at + 1, 65535, &seconds)) || number == 0)
 		return slurm_error("Invalid --signal specification");
 	bool is_for_script = colon != NULL && strchr(text, 'B') != NULL && strchr(text, 'B') < colon;
-	if (request->resources.minutes == 0) {
+	if (request->time_limit == 0 && request->partition->default_time_ms != POLICY_NONE)
+		request->time_limit = request->partition->default_time_ms;
+	if (request->time_limit < 1000 * (msec)(HANDLER_SECONDS + 1) || request->time_limit == NO_TIME_LIMIT) {
 		slurm_warn(request->arguments, "--signal has no effect without --time");
 		return 0;
 	}
-	uint64_t most = request->resources.minutes * 60 - HANDLER_SECONDS;
+	uint64_t most = (uint64_t)request->time_limit / 1000 - HANDLER_SECONDS;
 	describe(request, VARIABLE_WARNING, slurm_text("%d %d", is_for_script ? TO_SCRIPT : TO_STEPS, number));
 	job_text_set(request->settings, "timeout_signal", "{signal: \"%s\", before: %" PRIu64 "s}",
 	             sigabbrev_np(RUNNER_WARNING_SIGNAL),
@@ -260,7 +263,7 @@ static void describe_job(struct slurm_request *request, const char *directory)
 	gethostname(host, sizeof host - 1);
 	describe(request, "SLURM_SUBMIT_DIR", directory);
 	describe(request, "SLURM_SUBMIT_HOST", host);
-	describe(request, "SLURM_JOB_PARTITION", request->partition);
+	describe(request, "SLURM_JOB_PARTITION", request->partition->name);
 	describe_count(request, "SLURM_NTASKS", resources->has_tasks ? resources->tasks : 0);
 	describe_count(request, "SLURM_NPROCS", resources->has_tasks ? resources->tasks : 0);
 	uint64_t room = resources->cpus / (resources->cpus_per_task != 0 ? resources->cpus_per_task : 1) *
@@ -417,7 +420,7 @@ static int name_files(const struct slurm_request *request, Clusterd__Wire__Perso
 	return 0;
 }
 
-/* The node starts the runner through a #! line before the user's script. The runner removes that line again. */
+/* An additional #! line tells the node which program runs the script. */
 static void describe_command(const struct slurm_request *request, Clusterd__Wire__PersonalInput *input)
 {
 	const struct slurm_arguments *arguments = request->arguments;
@@ -457,7 +460,7 @@ static int send_request(struct context *context, struct slurm_request *request, 
 	*ret_job = 0;
 	if (slurm_option(request->arguments, "test-only") != NULL)
 		fprintf(stderr, "%s: the job would use %" PRIu64 " processors in partition %s\n", slurm_name,
-		        request->resources.cpus * request->resources.nodes, request->partition);
+		        request->resources.cpus * request->resources.nodes, request->partition->name);
 	else if (submit_personal(context, request->name, settings, &input, ret_job) != 0)
 		return slurm_error(SUBMISSION_FAILED "%s%s",
 		                   context->error.code == ERR_NOT_FOUND ? "Job dependency problem: " : "",
@@ -475,10 +478,12 @@ int slurm_request_submit(struct context *context, struct slurm_request *request,
 	request->settings = job_text_begin("personal");
 	int code = slurm_options_check(arguments);
 	code = code != 0 ? code : slurm_resources_read(arguments, 0, 1, &request->resources);
+	if (slurm_option(arguments, "time") != NULL)
+		request->time_limit = slurm_time_limit(request->resources.minutes);
 	code = code != 0 || array == NULL ? code : write_array(request, array);
-	code = code != 0 || warning == NULL ? code : describe_warning(request, warning);
 	code = code != 0 || begin == NULL ? code : write_begin(request, begin);
 	code = code != 0 ? code : slurm_request_place(context, request);
+	code = code != 0 || warning == NULL ? code : describe_warning(request, warning);
 	code = code != 0 ? code : write_newer_settings(context, request);
 	code = code != 0 ? code : write_dependencies(context, request, slurm_option(arguments, "dependency"));
 	if (code == 0 && slurm_option(arguments, "nodes") != NULL &&

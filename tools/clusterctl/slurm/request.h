@@ -3,6 +3,7 @@
 #define CLUSTERCTL_SLURM_REQUEST_H
 
 #include "options.h"
+#include "partitions.h"
 
 #include "workflow/jobs/job.h"
 
@@ -29,7 +30,9 @@ struct slurm_request {
 	const char *command; /* `scontrol` shows this path. It may be NULL. */
 	struct slice script; /* Without a script, the job runs the command line of `srun`, or waits for `salloc`. */
 	struct slurm_resources resources;
-	const char *partition;
+	const struct partition *partition;
+	bool is_in_policy;           /* The administrator has declared that partition. */
+	msec time_limit;             /* This is 0 if no option gives it, and NO_TIME_LIMIT for --time=0. */
 	struct job_indexes indexes;  /* These are those of an array. */
 	bool has_task_ids;           /* Each task of the array gets a number for SLURM_JOB_ID. */
 	struct slurm_list variables; /* These describe the job, as NAME=VALUE. */

@@ -11,7 +11,6 @@
 #include "process/descendants.h"
 #include "process/launch.h"
 #include "process/processes.h"
-#include "process/script_copy.h"
 #include "process/unix_user.h"
 #include "records/personal_job.h"
 #include "records/personal_task.h"
@@ -168,6 +167,7 @@ static void describe_task(int steps)
 	runner_set("SLURM_ARRAY_JOB_ID", is_array ? job : NULL);
 	runner_set("SLURM_ARRAY_TASK_ID", is_array ? task : NULL);
 	runner_set("SLURM_JOB_NAME", getenv("CLUSTERD_JOB_NAME"));
+	runner_set("SLURM_JOB_PARTITION", getenv("CLUSTERD_PARTITION"));
 	runner_set("SLURMD_NODENAME", getenv("CLUSTERD_NODE"));
 	describe_resources();
 	runner_set("SLURM_NODEID SLURM_PROCID SLURM_LOCALID SLURM_GTIDS", "0");
@@ -212,14 +212,19 @@ static bool take_login_variables(bool replaces_path)
 	return size > 0;
 }
 
-/* The copy belongs to the job's owner, and the node deletes it afterwards. */
+/* During an upgrade, a node of release 0.10 leaves the runner's line in a copy that belongs to the job's owner. */
 static bool remove_first_line(const char *path)
 {
 	char *text = arena_alloc(&slurm_arena, PERSONAL_INPUT_MAX + 1);
-	int file = chmod(path, 0700) == 0 ? open(path, O_RDWR | O_CLOEXEC) : -1;
-	const char *rest = file >= 0 && file_read_all(file, text, PERSONAL_INPUT_MAX) > 0 ? strchr(text, '\n') : NULL;
-	bool is_done = rest != NULL && lseek(file, 0, SEEK_SET) == 0 && file_write_all(file, slice_of(rest + 1)) == 0 &&
-	               ftruncate(file, (off_t)strlen(rest + 1)) == 0;
+	int file = open(path, O_RDONLY | O_CLOEXEC);
+	ssize_t size = file >= 0 ? file_read_all(file, text, PERSONAL_INPUT_MAX) : -1;
+	struct slice script = {text, (size_t)size};
+	if (file >= 0)
+		close(file);
+	if (size < 0 || script_take_runner(&script).size == 0)
+		return size >= 0;
+	file = chmod(path, 0700) == 0 ? open(path, O_WRONLY | O_TRUNC | O_CLOEXEC) : -1;
+	bool is_done = file >= 0 && file_write_all(file, script) == 0;
 	return file >= 0 && close(file) == 0 && is_done;
 }
 

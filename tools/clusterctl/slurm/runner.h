@@ -8,10 +8,12 @@
 
 #include "options.h"
 
+#include "process/script_copy.h"
+
 #include <signal.h>
 #include <sys/resource.h>
 
-#define RUNNER_ARGUMENT "--slurm-job"
+#define RUNNER_ARGUMENT SCRIPT_RUNNER_ARGUMENT
 #define RUNNER_WARNING_SIGNAL \
 	SIGWINCH /* This is the job's `timeout_signal`, at which the runner sends that of --signal. */
 #define RUNNER_SIGNAL_NAMES "HUP, INT, QUIT, USR1, USR2, ALRM, TERM, CONT, STOP and TSTP"

@@ -1,7 +1,9 @@
-/* `scontrol` shows jobs, nodes, the configuration and lists of hosts, and holds, releases and requeues jobs. */
+/* `scontrol` shows jobs, nodes, the configuration and lists of hosts, and holds, releases and requeues jobs.
+ * update.c changes them. */
 #include "job_fields.h"
 #include "nodes.h"
 #include "runner.h"
+#include "update.h"
 
 #include "os/clock.h"
 #include "wire/actions.h"
@@ -119,7 +121,8 @@ static int show(struct context *context, const struct slurm_arguments *arguments
 }
 
 /* Returns why the action is impossible, or NULL after it has been taken for the selected tasks of one job. */
-static const char *act(struct context *context, struct job_selector id, Clusterd__Wire__ScheduleAction action)
+static const char *act(struct context *context, struct job_selector id, Clusterd__Wire__ScheduleAction action,
+                       bool as_owner)
 {
 	struct job_selector ids[2] = {id};
 	struct job_filter filter = {.ids = ids, .id_count = 1, .states = ACTIVE_STATES, .ended_since = MSEC_NEVER};
@@ -141,7 +144,7 @@ static const char *act(struct context *context, struct job_selector id, Clusterd
 		if (requeues && row->state == STATE_PENDING)
 			continue;
 		if (try_ask(context,
-		            REQUEST(control_schedule, ControlSchedule, .job = ids->job,
+		            REQUEST(control_schedule, ControlSchedule, .job = ids->job, .as_owner = as_owner,
 		                    .task = is_of_tasks ? row->indexes[0] : 0,
 		                    .action = is_of_tasks ? SCHEDULE_ON_WIRE(REQUEUE_TASK) : action),
 		            NULL) != 0)
@@ -165,7 +168,7 @@ static int act_on_jobs(struct context *context, const struct slurm_arguments *ar
 		return slurm_error("too few arguments for keyword:%s", arguments->words[0]);
 	signal(SIGTERM, SIG_IGN); /* A job that requeues itself is stopped before the answer arrives. */
 	for (size_t i = 0; i < filter.id_count; i++) {
-		const char *failure = act(context, filter.ids[i], action);
+		const char *failure = act(context, filter.ids[i], action, is_keyword(arguments->words[0], "uhold", 5));
 		if (failure != NULL)
 			fprintf(stderr, "%s for job %" PRIu64 "\n", failure, filter.ids[i].job);
 		code = failure != NULL ? EXIT_FAILED : code;
@@ -184,9 +187,8 @@ int run_scontrol(struct context *context, const struct slurm_arguments *argument
 		return act_on_jobs(context, arguments, SCHEDULE_ON_WIRE(RESUME));
 	if (is_keyword(verb, "requeue", 3))
 		return act_on_jobs(context, arguments, SCHEDULE_ON_WIRE(REQUEUE));
-	fprintf(stderr,
-	        "invalid keyword: %s; there are show, hold, release and requeue. To change a job, cancel it and submit "
-	        "it again\n",
-	        verb);
+	if (is_keyword(verb, "update", 1))
+		return slurm_update(context, arguments);
+	fprintf(stderr, "invalid keyword: %s; there are show, update, hold, uhold, release and requeue\n", verb);
 	return EXIT_FAILED;
 }

@@ -1,6 +1,6 @@
 /* `sinfo` lists the partitions and their nodes. Nodes share a line if all of its fields that are not sums are equal. */
 #include "columns.h"
-#include "nodes.h"
+#include "partitions.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -10,7 +10,8 @@
 /* The values from NODE_NAMES on are summed over the nodes of a line. */
 /* clang-format off */
 enum node_value {
-	NODE_PARTITION, NODE_PARTITION_NAME, NODE_AVAILABLE, NODE_LIMIT, NODE_STATE, NODE_LONG_STATE, NODE_NAME, NODE_CPUS, NODE_MEMORY,
+	NODE_PARTITION, NODE_PARTITION_NAME, NODE_AVAILABLE, NODE_LIMIT, NODE_DEFAULT_TIME, NODE_STATE,
+	NODE_LONG_STATE, NODE_NAME, NODE_CPUS, NODE_MEMORY,
 	NODE_USED_MEMORY, NODE_FEATURES, NODE_GRES, NODE_USED_GRES, NODE_REASON,
 	NODE_NAMES, NODE_COUNT, NODE_COUNTS, NODE_SHORT_COUNTS, NODE_CPU_COUNTS,
 };
@@ -20,6 +21,7 @@ const struct slurm_field sinfo_fields[] = {
 	{"PartitionName", 'R', "PARTITION", NODE_PARTITION_NAME, 0},
 	{"Available", 'a', "AVAIL", NODE_AVAILABLE, 0},
 	{"Time", 'l', "TIMELIMIT", NODE_LIMIT, 0},
+	{"DefaultTime", 'L', "DEFAULTTIME", NODE_DEFAULT_TIME, 0},
 	{"StateCompact", 't', "STATE", NODE_STATE, 0},
 	{"StateLong", 'T', "STATE", NODE_LONG_STATE, 0},
 	{"NodeHost", 'n', "HOSTNAMES", NODE_NAME, 0},
@@ -42,7 +44,8 @@ const struct slurm_field sinfo_fields[] = {
 enum { ALLOCATED, IDLE, OTHER };
 
 struct line {
-	const char *key, *partition;
+	const char *key;
+	const struct partition *partition;
 	const struct slurm_node *first;
 	struct slurm_list names;
 	uint64_t nodes[3], cpus[3];
@@ -78,19 +81,32 @@ static const char *list_resources(const struct slurm_node *node, bool only_used)
 	return list.count > 0 ? list_join(list, ",") : "(null)";
 }
 
+static const char *time_text(int64_t time, const char *otherwise, bool has_hours)
+{
+	int seconds = (int)((time + 999) / 1000 % 86400), hours = seconds / 3600, minutes = seconds / 60 % 60;
+	int64_t days = (time + 999) / 1000 / 86400;
+	return time == POLICY_NONE ? otherwise
+	       : days > 0          ? slurm_text("%" PRId64 "-%02d:%02d:%02d", days, hours, minutes, seconds % 60)
+	       : has_hours         ? slurm_text("%02d:%02d:%02d", hours, minutes, seconds % 60)
+	       : hours > 0         ? slurm_text("%d:%02d:%02d", hours, minutes, seconds % 60)
+	                           : slurm_text("%d:%02d", minutes, seconds % 60);
+}
+
 static const char *value_of(const struct line *line, const struct slurm_field *field)
 {
 	const struct slurm_node *node = line->first;
 	const uint64_t *sums = field != NULL && field->value == NODE_CPU_COUNTS ? line->cpus : line->nodes;
 	switch (field != NULL ? field->value : -1) {
 	case NODE_PARTITION:
-		return strcmp(line->partition, DEFAULT_PARTITION) == 0 ? DEFAULT_PARTITION "*" : line->partition;
+		return slurm_text("%s%s", line->partition->name, line->partition->is_default ? "*" : "");
 	case NODE_PARTITION_NAME:
-		return line->partition;
+		return line->partition->name;
 	case NODE_AVAILABLE:
 		return "up";
 	case NODE_LIMIT:
-		return "infinite";
+		return time_text(line->partition->max_time_ms, "infinite", false);
+	case NODE_DEFAULT_TIME:
+		return time_text(line->partition->default_time_ms, "n/a", false);
 	case NODE_STATE:
 	case NODE_LONG_STATE:
 		return state_of(node, field->value == NODE_LONG_STATE);
@@ -126,7 +142,7 @@ static const char *value_of(const struct line *line, const struct slurm_field *f
 static void add_node(struct lines *lines, const struct slurm_columns *columns, struct line own, bool is_alone)
 {
 	const struct slurm_node *node = own.first;
-	own.key = is_alone ? slurm_text("%s\n%s", node->name, own.partition) : "";
+	own.key = is_alone ? slurm_text("%s\n%s", node->name, own.partition->name) : "";
 	for (size_t i = 0; i < columns->count; i++) {
 		if (columns->all[i].field != NULL && columns->all[i].field->value < NODE_NAMES)
 			own.key = slurm_text("%s\n%s", own.key, value_of(&own, columns->all[i].field));
@@ -161,14 +177,14 @@ static bool has_state(const struct slurm_node *node, struct slurm_list states)
 
 /* The default formats make the columns of names as wide as the longest name. */
 static const char *default_format(const struct slurm_arguments *arguments, const struct slurm_node *nodes,
-                                  struct slurm_list partitions)
+                                  struct slurm_partitions partitions)
 {
 	size_t node_width = strlen("NODELIST"), width = strlen("PARTITION");
 	bool is_long = slurm_option(arguments, "long") != NULL;
 	for (; nodes->name != NULL; nodes++)
 		node_width = strlen(nodes->name) > node_width ? strlen(nodes->name) : node_width;
-	LIST_EACH (name, partitions)
-		width = strlen(name) > width ? strlen(name) : width;
+	PARTITION_EACH (one, partitions)
+		width = strlen(one->name) + one->is_default > width ? strlen(one->name) + one->is_default : width;
 	if (slurm_option(arguments, "list-reasons") != NULL)
 		return "%20E %N";
 	if (slurm_option(arguments, "Node") != NULL)
@@ -180,34 +196,15 @@ static const char *default_format(const struct slurm_arguments *arguments, const
 	                                                               : "%.6D %.6t");
 }
 
-static struct slurm_list list_partitions(const struct slurm_node *nodes)
-{
-	struct slurm_list partitions = {0};
-	list_add(&partitions, DEFAULT_PARTITION);
-	for (const struct slurm_node *node = nodes; node != NULL && node->name != NULL; node++) {
-		LIST_EACH (tag, node->tags) {
-			const char *name = slurm_text("%.*s", (int)strcspn(tag, "="), tag);
-			if (!list_has(partitions, name))
-				list_add(&partitions, name);
-		}
-	}
-	return partitions;
-}
-
-static bool is_in(const struct slurm_node *node, const char *partition)
-{
-	return strcmp(partition, DEFAULT_PARTITION) == 0 ? !node->only_selected : slurm_node_has(node, partition);
-}
-
-static void show_node(const struct slurm_node *node, const char *next)
+static void show_node(const struct slurm_node *node, struct slurm_partitions all, const char *next)
 {
 	struct slurm_list partitions = {0};
 	char *state = unconst(slurm_text("%s", node->is_up ? state_of(node, true) : "down"));
 	for (char *at = state; *at != '\0'; at++)
 		*at = (char)toupper((unsigned char)*at);
-	LIST_EACH (name, list_partitions((struct slurm_node[]){*node, {0}})) {
-		if (is_in(node, name))
-			list_add(&partitions, name);
+	PARTITION_EACH (one, all) {
+		if (slurm_partition_has(one, node))
+			list_add(&partitions, one->name);
 	}
 	printf("NodeName=%s%sCPUAlloc=%" PRIu64 " CPUTot=%" PRIu64
 	       "%sAvailableFeatures=%s%sGres=%s%sGresUsed=%s%sRealMemory=%" PRIu64 " AllocMem=%" PRIu64
@@ -218,40 +215,61 @@ static void show_node(const struct slurm_node *node, const char *next)
 	       list_join(partitions, ","));
 }
 
-static bool show_partition(const struct slurm_node *nodes, const char *name, const char *next)
+static const char *memory_text(const char *name, int64_t bytes, const char *otherwise)
+{
+	return bytes != POLICY_NONE ? slurm_text("%s=%" PRIu64, name, (uint64_t)bytes / MEBIBYTE) : otherwise;
+}
+
+static void show_partition(const struct slurm_node *nodes, const struct partition *partition, const char *next)
 {
 	struct slurm_list members = {0};
 	uint64_t cpus = 0;
 	for (; nodes->name != NULL; nodes++) {
-		if (is_in(nodes, name)) {
+		if (slurm_partition_has(partition, nodes)) {
 			list_add(&members, nodes->name);
 			cpus += nodes->cpus;
 		}
 	}
-	if (members.count > 0)
-		printf("PartitionName=%s%sDefault=%s%sMaxNodes=1 MaxTime=UNLIMITED%sNodes=%s%sState=UP "
-		       "TotalCPUs=%" PRIu64 " TotalNodes=%zu\n",
-		       name, next, strcmp(name, DEFAULT_PARTITION) == 0 ? "YES" : "NO", next, next,
-		       list_join(members, ","), next, cpus, members.count);
-	return members.count > 0;
+	printf("PartitionName=%s%sDefault=%s%sDefaultTime=%s%sMaxNodes=UNLIMITED MaxTime=%s%sNodes=%s%sState=UP "
+	       "TotalCPUs=%" PRIu64 " TotalNodes=%zu%s%s %s\n",
+	       partition->name, next, partition->is_default ? "YES" : "NO", next,
+	       time_text(partition->default_time_ms, "NONE", true), next,
+	       time_text(partition->max_time_ms, "UNLIMITED", true), next,
+	       members.count > 0 ? list_join(members, ",") : "(null)", next, cpus, members.count, next,
+	       memory_text("DefMemPerCPU", partition->memory_per_cpu, "DefMemPerNode=UNLIMITED"),
+	       memory_text("MaxMemPerNode", partition->max_memory, "MaxMemPerNode=UNLIMITED"));
+}
+
+static struct slurm_list names_of(struct slurm_partitions partitions)
+{
+	struct slurm_list names = {0};
+	PARTITION_EACH (one, partitions)
+		list_add(&names, one->name);
+	return names;
 }
 
 int slurm_nodes_show(struct context *context, bool by_node, const char *names, bool is_one_line)
 {
 	const struct slurm_node *nodes = slurm_nodes_load(context);
 	const char *next = is_one_line ? " " : "\n   ";
+	struct slurm_partitions partitions;
 	struct slurm_list wanted;
-	if (nodes == NULL || !slurm_read_hosts(names, &wanted))
-		return nodes == NULL ? EXIT_FAILED : slurm_error("Invalid hostlist: %s", names);
+	if (nodes == NULL || slurm_partitions_load(context, nodes, &partitions) != 0)
+		return EXIT_FAILED;
+	if (!slurm_read_hosts(names, &wanted))
+		return slurm_error("Invalid hostlist: %s", names);
 	for (const struct slurm_node *node = nodes; by_node && names == NULL && node->name != NULL; node++)
 		list_add(&wanted, node->name);
-	LIST_EACH (name, by_node || names != NULL ? wanted : list_partitions(nodes)) {
+	LIST_EACH (name, by_node || names != NULL ? wanted : names_of(partitions)) {
+		const struct partition *partition = by_node ? NULL : slurm_partition_named(&partitions, nodes, name);
 		const struct slurm_node *node = nodes;
 		while (node->name != NULL && strcmp(node->name, name) != 0)
 			node++;
 		if (by_node && node->name != NULL)
-			show_node(node, next);
-		else if (by_node || !show_partition(nodes, name, next))
+			show_node(node, partitions, next);
+		else if (partition != NULL)
+			show_partition(nodes, partition, next);
+		else
 			return slurm_error("%s %s not found", by_node ? "Node" : "Partition", name);
 		fputs(is_one_line ? "" : "\n", stdout);
 	}
@@ -266,13 +284,14 @@ int run_sinfo(struct context *context, const struct slurm_arguments *arguments)
 	if (arguments->word_count > 0 || !slurm_read_hosts(slurm_option(arguments, "nodes"), &named))
 		return slurm_error("Invalid argument: %s", arguments->word_count > 0 ? arguments->words[0] : "--nodes");
 	const struct slurm_node *nodes = slurm_nodes_load(context);
-	struct slurm_list partitions = list_partitions(nodes);
-	if (nodes == NULL ||
+	struct slurm_partitions partitions;
+	if (nodes == NULL || slurm_partitions_load(context, nodes, &partitions) != 0 ||
 	    columns_read(arguments, sinfo_fields, default_format(arguments, nodes, partitions), &columns) != 0)
 		return EXIT_FAILED;
-	LIST_EACH (partition, wanted.count > 0 ? wanted : partitions) {
-		for (const struct slurm_node *node = nodes; node->name != NULL; node++) {
-			if (is_in(node, partition) &&
+	LIST_EACH (name, wanted.count > 0 ? wanted : names_of(partitions)) {
+		const struct partition *partition = slurm_partition_named(&partitions, nodes, name);
+		for (const struct slurm_node *node = nodes; partition != NULL && node->name != NULL; node++) {
+			if (slurm_partition_has(partition, node) &&
 			    (slurm_option(arguments, "list-reasons") == NULL || !node->is_up || !node->takes_work) &&
 			    (named.count == 0 || list_has(named, node->name)) &&
 			    has_state(node, list_split(slurm_option(arguments, "states"), ",")))

@@ -1,4 +1,4 @@
-/* Slurm's commands translate to personal jobs, and the daemon knows nothing of them.
+/* Slurm's commands translate to personal jobs.
  *
  * options.c has the one table of options. request.c turns the options of `sbatch` and `srun` into a personal job, whose
  * first process is runner.c. That process sets Slurm's variables and passes signals on, and step.c is `srun` inside it.
@@ -40,6 +40,8 @@ int slurm_report(const struct context *context);
 const char *slurm_program(void); /* This is the absolute path of `clusterctl`. */
 /* Returns the Unix user who owns the caller's jobs, or NULL after printing an error. */
 const char *slurm_caller(struct context *context);
+/* Returns 1 if all servers have that feature of records/version.h, and otherwise 0. Returns -1 after printing an error. */
+int slurm_cluster_has(struct context *context, int feature);
 /* commands_slurm.c: prepares a context for requests, and returns an exit code. It must be disconnected even after a failure. */
 int slurm_connect(struct context *ret_context);
 void slurm_disconnect(struct context *context);
@@ -66,6 +68,7 @@ bool slurm_read_megabytes(const char *text, uint64_t *ret_megabytes);
 bool slurm_read_hosts(const char *text, struct slurm_list *ret_hosts); /* It expands n[01-03,7]. */
 bool slurm_read_date(const char *text, msec *ret_time); /* It reads the times of `sacct`, in the local zone. */
 bool slurm_read_begin(const char *text, msec *ret_time);
+msec slurm_time_limit(uint64_t minutes); /* Gives NO_TIME_LIMIT for 0. */
 
 /* These values replace the fields of a file name. */
 struct file_fields {

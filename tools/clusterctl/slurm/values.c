@@ -3,6 +3,8 @@
 
 #include "os/clock.h"
 
+#include "workflow/jobs/personal_settings.h"
+
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -47,6 +49,11 @@ bool slurm_read_minutes(const char *text, uint64_t *ret_minutes)
 	                                          : parts[0] * 60 + parts[1];
 	*ret_minutes = days * 24 * 60 + (seconds + 59) / 60;
 	return text[-1] == '\0';
+}
+
+msec slurm_time_limit(uint64_t minutes)
+{
+	return minutes != 0 && minutes < NO_TIME_LIMIT / 60000 ? (msec)minutes * 60000 : NO_TIME_LIMIT;
 }
 
 bool slurm_read_megabytes(const char *text, uint64_t *ret_megabytes)

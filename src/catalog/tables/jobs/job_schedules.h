@@ -12,7 +12,8 @@
 	FIRST(uint64_t, job, number) \
 	NEXT(bool, paused, number) \
 	NEXT(uint64_t, backfill_run, optional) \
-	NEXT(msec, suspended_ms, optional)
+	NEXT(msec, suspended_ms, optional) \
+	NEXT(bool, held_by_admin, optional)
 struct catalog_schedule { ROW_MEMBERS(SCHEDULE_COLUMNS) };
 /* clang-format on */
 

@@ -8,6 +8,7 @@
 #include "catalog/tables/jobs/incomplete_tasks.h"
 #include "catalog/tables/jobs/personal_jobs.h"
 #include "catalog/tables/jobs/parts.h"
+#include "catalog/tables/jobs/policy.h"
 #include "catalog/tables/jobs/projects.h"
 #include "catalog/tables/jobs/upload_statements.h"
 #include "catalog/tables/jobs/verdicts.h"
@@ -51,6 +52,7 @@
 	STEP_RESULT_STATEMENTS(X) \
 	INCOMPLETE_TASK_STATEMENTS(X) PERSONAL_JOB_STATEMENTS(X) \
 	PART_STATEMENTS(X) \
+	POLICY_STATEMENTS(X) \
 	PROJECT_STATEMENTS(X) \
 	UPLOAD_STATEMENTS(X) \
 	VERDICT_STATEMENTS(X) \

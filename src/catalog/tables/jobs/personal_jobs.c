@@ -18,6 +18,11 @@ int catalog_personal_settings_use(struct catalog *catalog, const struct catalog_
 	return STATEMENT_RUN(catalog, STATEMENT_PERSONAL_SETTINGS_USE, ROW_VALUES(PERSONAL_SETTINGS_COLUMNS));
 }
 
+int catalog_personal_settings_leave(struct catalog *catalog, struct slice name, uint32_t version)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_PERSONAL_SETTINGS_LEAVE, sql_name(name), sql_number(version));
+}
+
 static void append_column(sqlite3_stmt *statement, int column, struct buffer *out)
 {
 	const void *bytes = sqlite3_column_blob(statement, column);

@@ -23,6 +23,7 @@ struct catalog_personal_settings { ROW_MEMBERS(PERSONAL_SETTINGS_COLUMNS) };
 #define PERSONAL_JOB_STATEMENTS(X) \
 	X(STATEMENT_PERSONAL_SETTINGS_USE, "INSERT INTO personal_settings" ROW_INSERT(PERSONAL_SETTINGS_COLUMNS) \
 	  " ON CONFLICT (name, version) DO UPDATE SET jobs = jobs + 1") \
+	X(STATEMENT_PERSONAL_SETTINGS_LEAVE, "UPDATE personal_settings SET jobs = jobs - 1 WHERE name = ?1 AND version = ?2") \
 	X(STATEMENT_PERSONAL_SETTINGS_VERSION, "SELECT coalesce((SELECT version FROM personal_settings" \
 	  " WHERE name = ?1 AND confined = ?2 AND settings = ?3), (SELECT max(version) + 1 FROM personal_settings WHERE name = ?1), 1)") \
 	X(STATEMENT_PERSONAL_SETTINGS_READ, "SELECT settings, confined FROM personal_settings WHERE name = ?1 AND version = ?2") \
@@ -54,6 +55,8 @@ int catalog_personal_version(struct catalog *catalog, const struct catalog_perso
                              uint32_t *ret_version);
 /* Inserts the row, or counts one more job in it. */
 int catalog_personal_settings_use(struct catalog *catalog, const struct catalog_personal_settings *row);
+/* Counts one job less, because that job has got other settings. */
+int catalog_personal_settings_leave(struct catalog *catalog, struct slice name, uint32_t version);
 /* Appends the settings. Returns ERR_NOT_FOUND if there is no such version. */
 int catalog_personal_settings_read(struct catalog *catalog, struct slice name, uint32_t version,
                                    struct buffer *settings, bool *ret_confined, bool *ret_by_writer);

@@ -5,6 +5,7 @@
 #include "base/utf8.h"
 #include "catalog/tables/access.h"
 #include "catalog/tables/link_revocations.h"
+#include "coordinator/state/cluster/accounts.h"
 #include "coordinator/state/cluster/file_owners.h"
 #include "coordinator/state/instances/instance_keys.h"
 #include "coordinator/state/internal.h"
@@ -59,7 +60,10 @@ static int create_token(struct machine *machine, const struct token_search *sear
 		*ret_answer = answer_error(ERR_LIMIT, "too many tokens (limit %d); revoke unused ones", TOKENS_MAX);
 		return 0;
 	}
-	int code = catalog_token_delete(machine->catalog, row.name);
+	int code = account_admit_token(machine, command->token, ret_answer);
+	if (code != 0 || ret_answer->code != 0)
+		return code;
+	code = catalog_token_delete(machine->catalog, row.name);
 	if (code == 0 && search->count >= TOKENS_MAX)
 		code = catalog_tokens_delete_expired(machine->catalog, machine->now);
 	return code != 0 ? code : catalog_token_insert(machine->catalog, &row);
@@ -203,7 +207,7 @@ static int audit_branch(struct machine *machine, const Log__Entry *command, bool
 		                                  to_slice(command->audit->action),
 		                                  utf8_cut(to_slice(writes[i]->key), AUDIT_TEXT_MAX)};
 		if (!writes[i]->remove && put_is_take_over(to_slice(writes[i]->key), to_slice(writes[i]->value)))
-			code = catalog_audit_insert(machine->catalog, &row);
+			code = catalog_audit_insert(machine->catalog, &row, machine->version >= FEATURE_POLICY);
 	}
 	return code;
 }
@@ -216,7 +220,7 @@ int audit_record(struct machine *machine, const Log__Entry *command, const struc
 		return audit_branch(machine, command, answer->existed);
 	const struct catalog_audit row = {machine->now, to_slice(command->audit->token),
 	                                  to_slice(command->audit->action), to_slice(command->audit->object)};
-	return catalog_audit_insert(machine->catalog, &row);
+	return catalog_audit_insert(machine->catalog, &row, machine->version >= FEATURE_POLICY);
 }
 
 int audit_has_expired(struct machine *machine, msec now)

@@ -288,7 +288,8 @@ static int task_again(struct machine *machine, struct job *job, const struct all
 	if (job_kind(job) != JOB_SYSTEM && ended->task >= job->next_task)
 		return 0; /* the job was made smaller meanwhile: it counts as never placed */
 	struct job_task *waiting = task_wait(job, ended->task);
-	waiting->attempts = ended->attempt;
+	bool never_began = ended->exit.cause == END_CAUSE_NODE_FAULT || ended->exit.cause == END_CAUSE_OTHER_UID;
+	waiting->attempts = ended->attempt - never_began; /* The next one must not take itself for a restart. */
 	waiting->last_node = ended->node;
 	waiting->failures = ended->failures;
 	waiting->window_ms = ended->window_ms;
@@ -435,7 +436,7 @@ static int task_ended(struct machine *machine, struct allocation *ended, const c
 		return job_note_stopped_task(machine, job, ended->task);
 	bool declined = machine->version >= FEATURE_CONTAINERS ? change->declined
 	                                                       : declined_in_release_0_3(to_slice(change->text));
-	if (ended->phase == ALLOCATION_LOST && ended->definition->job->fail_lost && !declined &&
+	if (ended->phase == ALLOCATION_LOST && job_fails_lost(job, ended->definition->job) && !declined &&
 	    (job_kind(job) == JOB_BATCH || !allocation_is_unwanted(ended)))
 		return fail_as_lost(machine, ended, node);
 	bool succeeded = machine->version >= FEATURE_GOOD_VERSIONS && ended->phase == ALLOCATION_FAILED && has_succeeded(ended);
@@ -524,11 +525,13 @@ static int allocation_ends(struct machine *machine, struct allocation *allocatio
 	bool is_requeued = allocation_is_steered(machine, allocation, STOPPED_TO_REQUEUE);
 	if (is_requeued && allocation->phase == ALLOCATION_COMPLETED) /* A program may exit with 0 once it has asked for that. */
 		allocation->phase = ALLOCATION_STOPPED;
+	const struct job_settings *settings = allocation->definition->job;
+	bool starts_once = !settings->requeue ||
+	                   (machine->version >= FEATURE_SINGLE_STARTS && settings->starts_once && !is_requeued);
 	/* No task of a group starts before all are placed, so a part of a group may always return to the queue. */
 	bool is_part = job->definition->job->group && (job->waiting != NULL || job->next_task < job->count);
-	if (allocation->phase == ALLOCATION_STOPPED && job_kind(job) == JOB_BATCH &&
-	    !allocation->definition->job->requeue && !is_part && job->state != JOB_STOPPING &&
-	    !allocation_is_steered(machine, allocation, STOPPED_ALONE))
+	if (allocation->phase == ALLOCATION_STOPPED && job_kind(job) == JOB_BATCH && starts_once && !is_part &&
+	    job->state != JOB_STOPPING && !allocation_is_steered(machine, allocation, STOPPED_ALONE))
 		allocation->phase = ALLOCATION_FAILED; /* It was preempted or drained. */
 	if (asks_for_replacement(machine, allocation, change)) {
 		allocation->phase = ALLOCATION_STOPPED;

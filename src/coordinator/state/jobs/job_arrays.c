@@ -127,6 +127,7 @@ int job_steer(struct machine *machine, const Log__JobControl *control, struct an
 {
 	bool sets_priority = control->action == JOB_ACTION_SET_PRIORITY;
 	uint32_t priority = control->task;
+	bool by_admin = control->registrar == REGISTRAR_ADMIN;
 	struct job *job = job_asked(machine, control->job, false, ret_answer);
 	if (job == NULL)
 		return 0;
@@ -141,6 +142,11 @@ int job_steer(struct machine *machine, const Log__JobControl *control, struct an
 		                                         : "so use `clusterctl workflow pause` or `resume`");
 	else if (job->state == JOB_STOPPING)
 		*ret_answer = answer_error(ERR_CONFLICT, "job %" PRIu64 " is stopping", job->id);
+	else if (control->action == JOB_ACTION_RESUME && job->schedule.held_by_admin && !by_admin)
+		*ret_answer = answer_error(ERR_DENIED,
+		                           "permission denied: an administrator has held job %" PRIu64
+		                           ", so only an administrator can release it",
+		                           job->id);
 	else if (sets_priority && (priority < 1 || priority > JOB_PRIORITY_MAX))
 		*ret_answer = answer_error(ERR_INVALID, "the priority must be from 1 to %u", JOB_PRIORITY_MAX);
 	if (ret_answer->code != 0)
@@ -150,6 +156,8 @@ int job_steer(struct machine *machine, const Log__JobControl *control, struct an
 		job->priority = priority;
 		return 0;
 	}
+	if (by_admin) /* A `task` of 1 leaves the hold to the owner. */
+		job->schedule.held_by_admin = control->action == JOB_ACTION_PAUSE && control->task == 0;
 	return job_pause_batch(machine, job, control->action == JOB_ACTION_PAUSE);
 }
 
@@ -159,5 +167,6 @@ int job_pause_batch(struct machine *machine, struct job *job, bool paused)
 	job->schedule.paused = paused;
 	if (!job->schedule.paused)
 		return catalog_schedule_delete(machine->catalog, job->id);
-	return catalog_schedule_put(machine->catalog, &(struct catalog_schedule){.job = job->id, .paused = true});
+	return catalog_schedule_put(machine->catalog,
+		&(struct catalog_schedule){.job = job->id, .paused = true, .held_by_admin = job->schedule.held_by_admin});
 }

@@ -9,6 +9,7 @@
 #include "coordinator/state/jobs/job_arrays.h"
 #include "coordinator/state/jobs/job_retry.h"
 #include "coordinator/state/jobs/networks.h"
+#include "coordinator/state/jobs/personal_jobs.h"
 #include "coordinator/state/jobs/task_steering.h"
 
 #include <stdlib.h>
@@ -29,6 +30,8 @@ int apply_job_control(struct machine *machine, const Log__Entry *command, struct
 		return job_prune(machine, control, ret_answer);
 	case JOB_ACTION_SET_PRIORITY:
 		return job_steer(machine, control, ret_answer);
+	case JOB_ACTION_UPDATE:
+		return personal_job_update(machine, control, ret_answer);
 	case JOB_ACTION_REQUEUE:
 	case JOB_ACTION_REQUEUE_TASK:
 	case JOB_ACTION_STOP_TASK:

@@ -5,8 +5,10 @@
 #include "catalog/tables/jobs/incomplete_tasks.h"
 #include "catalog/tables/jobs/job_history.h"
 #include "catalog/tables/jobs/personal_jobs.h"
+#include "catalog/tables/jobs/policy.h"
 #include "coordinator/state/jobs/internal.h"
 #include "coordinator/state/jobs/personal_jobs.h"
+#include "coordinator/state/jobs/policy.h"
 #include "workflow/jobs/changed_settings.h"
 #include "workflow/jobs/job_outcomes.h"
 
@@ -191,7 +193,7 @@ static int begin_registered(struct machine *machine, const Log__JobControl *cont
 static int begin_personal(struct machine *machine, const Log__JobControl *control,
                           const struct catalog_personal_job *last, struct job **ret_job, struct error *refusal)
 {
-	struct buffer old = BUFFER_EMPTY, new = BUFFER_EMPTY;
+	struct buffer old = BUFFER_EMPTY, new = BUFFER_EMPTY, settled = BUFFER_EMPTY;
 	struct personal_job personal = {.owner = buffer_slice(&last->owner),
 	                                .label = buffer_slice(&last->label),
 	                                .input_name = buffer_slice(&last->input_name)};
@@ -206,10 +208,14 @@ static int begin_personal(struct machine *machine, const Log__JobControl *contro
 	} else if (code == 0 && job_settings_change(buffer_slice(&old), to_slice(control->text), &new, refusal) == 0) {
 		personal.settings = slice_of(buffer_string(&new));
 		personal.is_confined |= control->task != 0;
-		code = personal_job_create(machine, &personal, ret_job, refusal);
+		code = policy_settle_job(machine, &personal, (struct demand){0}, &settled, refusal);
+		personal.settings = slice_of(buffer_string(&settled));
+		if (code == 0 && refusal->code == 0)
+			code = personal_job_create(machine, &personal, ret_job, refusal);
 	}
 	buffer_finish(&old);
 	buffer_finish(&new);
+	buffer_finish(&settled);
 	return code;
 }
 
@@ -253,7 +259,12 @@ static int retry(struct machine *machine, const Log__JobControl *control, const 
 	Log__JobControl changed = *control;
 	struct buffer changes = BUFFER_EMPTY;
 	struct job *job = NULL;
-	if (last->instance != 0)
+	struct catalog_account account = {0};
+	int code = personal != NULL ? catalog_account_read(machine->catalog, buffer_slice(&personal->owner), &account) : 0;
+	if (last->id < account.first_job)
+		error_set(refusal, ERR_DENIED, "job %" PRIu64 " belongs to an earlier account of its owner's name",
+		          last->id);
+	else if (last->instance != 0)
 		error_set(refusal, ERR_CONFLICT,
 		          "job %" PRIu64 " belongs to a workflow; run: clusterctl workflow retry %" PRIu64, last->id,
 		          last->instance);
@@ -262,8 +273,8 @@ static int retry(struct machine *machine, const Log__JobControl *control, const 
 		          last->id);
 	else if (control->action == JOB_ACTION_RETRY_LATEST)
 		definition = take_latest(machine, definition, last, refusal);
-	int code = refusal->code == 0 ? catalog_incomplete_tasks(machine->catalog, last->id, add_remaining, &remainder)
-	                              : 0;
+	if (code == 0 && refusal->code == 0)
+		code = catalog_incomplete_tasks(machine->catalog, last->id, add_remaining, &remainder);
 	if (code == 0 && refusal->code == 0)
 		code = check_retry(machine, definition, last, &remainder, refusal);
 	if (code == 0 && refusal->code == 0 && (personal != NULL || definition->job->program.path.size != 0))

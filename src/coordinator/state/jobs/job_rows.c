@@ -291,10 +291,10 @@ static int job_loaded(void *context, const struct catalog_job *row)
 	struct machine *machine = context;
 	const struct definition *definition = registry_find_for_call(machine->registry, row->name, row->version);
 	int code = row->job_owner.size != 0 ? personal_definition_load(machine, row->job_owner, row->name, row->version, &definition) : 0;
+	if (code == 0 && definition != NULL && row->ref != 0 && process_is_scheduled(&definition->settings))
+		code = step_job_definition(machine, row->id, row->args, row->attempt, &definition);
 	if (code != 0)
 		return code;
-	if (definition != NULL && row->ref != 0 && process_is_scheduled(&definition->settings))
-		definition = step_job_definition(machine, definition, row->args, row->attempt);
 	int state = job_name_index(job_state_names, JOB_COMPLETED, row->state);
 	int form = row->ref != 0 ? job_name_index(stdout_form_names, STDOUT_NONE + 1, row->output) : 0;
 	if (definition == NULL || definition->kind != DEFINITION_JOB || state < 0 || form < 0)
@@ -422,6 +422,7 @@ static void node_loaded(void *context, const struct catalog_node *row)
 	use->eligible = row->eligible;
 	use->drain = drain > 0 ? (enum drain_state)drain : DRAIN_NONE;
 	use->drain_until = row->drain_until_ms;
+	use->drain_awaits_people = row->drain_awaits_people;
 	use->resources = parse_resources(row->resources);
 }
 

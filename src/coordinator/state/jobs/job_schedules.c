@@ -44,7 +44,8 @@ static int count_queued(struct machine *machine, struct job *job)
 static int save(struct machine *machine, struct job *job)
 {
 	const struct schedule *schedule = &job->schedule;
-	const struct catalog_schedule row = {job->id, schedule->paused, schedule->backfill_run, schedule->suspended_ms};
+	const struct catalog_schedule row = {job->id, schedule->paused, schedule->backfill_run, schedule->suspended_ms,
+	                                     false};
 	job_changed(machine, job);
 	int code = catalog_schedule_put(machine->catalog, &row);
 	return code == 0 ? count_queued(machine, job) : code;
@@ -59,6 +60,7 @@ int schedules_load(struct machine *machine)
 		int code = catalog_schedule_read(machine->catalog, job->id, &row);
 		if (code == 0) {
 			job->schedule.paused = row.paused;
+			job->schedule.held_by_admin = row.held_by_admin;
 			job->schedule.backfill_run = row.backfill_run;
 			job->schedule.suspended_ms = row.suspended_ms;
 			code = count_queued(machine, job);

@@ -112,9 +112,10 @@ struct rollout {
 	uint64_t revision;         /* the log index of its last change */
 };
 
-/* What can be changed of an active periodic job without a new version (job_schedules.c). A batch job uses only `paused`. */
+/* What can be changed of an active periodic job without a new version (job_schedules.c). A batch job uses only the first two. */
 struct schedule {
 	bool paused;
+	bool held_by_admin;    /* An administrator has paused this personal job, so nobody else can resume it. */
 	uint64_t backfill_run; /* the newest run that a backfill has started; 0: none */
 	msec suspended_ms;     /* since when the leader has lacked the time zone; 0: it has it */
 	msec queued;           /* the regular time that waits for a run to end; 0: none */
@@ -197,6 +198,7 @@ struct node_use {
 	bool eligible;
 	enum drain_state drain; /* not NONE: it gets nothing */
 	msec drain_until;       /* so long batch tasks may go on */
+	bool drain_awaits_people; /* Personal tasks may go on for longer. */
 	uint32_t cpu;           /* thousandths of a processor */
 	uint64_t memory;        /* bytes */
 	uint16_t port_low, port_high;
@@ -293,6 +295,12 @@ static inline uint64_t allocation_call_attempt(const struct allocation *allocati
 {
 	const struct job *job = allocation->job;
 	return job->call.attempt + (job_is_step(job) ? allocation->attempt - 1 : 0);
+}
+
+/* Whether a lost task fails instead of starting again. By default, the job of a step leaves that to the step's retries. */
+static inline bool job_fails_lost(const struct job *job, const struct job_settings *settings)
+{
+	return settings->fail_lost || (settings->fails_lost_by_default && job->call.of.ref == 0);
 }
 
 /* A run of a periodic job is a batch job, and the tasks of a build are a service. */

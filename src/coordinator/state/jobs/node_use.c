@@ -288,9 +288,10 @@ int apply_drain(struct machine *machine, const Log__Entry *command, struct answe
 	use->drain = state;
 	if (state != DRAIN_DONE)
 		use->drain_until = state == DRAIN_UNDER_WAY ? machine->now + command->drain->within_ms : 0;
+	use->drain_awaits_people = state == DRAIN_UNDER_WAY && command->drain->awaits_people;
 	effect_add(machine, EFFECT_NODE_CHANGED, 0)->node = use->id;
 	struct slice name = state != DRAIN_NONE ? slice_of(drain_state_names[state]) : (struct slice){0};
-	return catalog_node_drain(machine->catalog, use->id, name, use->drain_until);
+	return catalog_node_drain(machine->catalog, use->id, name, use->drain_until, use->drain_awaits_people);
 }
 
 const struct node_use *machine_node(const struct machine *machine, uint64_t id)

@@ -4,9 +4,12 @@
 #include "base/memory.h"
 #include "catalog/tables/jobs/personal_jobs.h"
 #include "coordinator/state/jobs/internal.h"
+#include "coordinator/state/jobs/policy.h"
+#include "workflow/jobs/changed_settings.h"
 #include "workflow/jobs/personal_settings.h"
 
 #include <assert.h>
+#include <inttypes.h>
 
 struct shared_definition {
 	struct personal_definition compiled; /* This is first, so that its definition can be cast to the whole. */
@@ -88,8 +91,9 @@ int personal_definition_load(struct machine *machine, struct slice owner, struct
 	return code == ERR_NOT_FOUND || (code == 0 && *ret_definition == NULL) ? ERR_CORRUPT : code;
 }
 
-int personal_job_create(struct machine *machine, const struct personal_job *personal, struct job **ret_job,
-                        struct error *refusal)
+/* Returns the definition with these settings, with one more job counted in memory and in the catalog. */
+static int take_definition(struct machine *machine, const struct personal_job *personal,
+                           const struct definition **ret_definition, struct error *refusal)
 {
 	char *name = mem_format(PERSONAL_NAME_PREFIX "%.*s", SLICE_ARGS(personal->owner));
 	struct catalog_personal_settings row = {.name = slice_of(name),
@@ -97,20 +101,28 @@ int personal_job_create(struct machine *machine, const struct personal_job *pers
 	                                        .confined = personal->by_writer ? 2 : personal->is_confined,
 	                                        .jobs = 1};
 	int code = catalog_personal_version(machine->catalog, &row, &row.version);
-	const struct definition *definition = code == 0 ? hold(machine, personal, row.version, refusal) : NULL;
-	*ret_job = NULL;
-	if (definition != NULL) {
-		row.timeout_ms = definition->job->timeout;
-		code = job_create(machine, definition,
-		                  &(struct job_origin){.personal = personal, .is_retry = personal->envelope.size == 0},
-		                  ret_job);
-		code = code != 0 ? code : catalog_personal_settings_use(machine->catalog, &row);
-		code = code != 0 ? code
-		                 : catalog_personal_input_use(machine->catalog, personal->input_name, (*ret_job)->id,
-		                                              personal->envelope);
+	*ret_definition = code == 0 ? hold(machine, personal, row.version, refusal) : NULL;
+	if (*ret_definition != NULL) {
+		row.timeout_ms = (*ret_definition)->job->timeout;
+		code = catalog_personal_settings_use(machine->catalog, &row);
 	}
 	mem_free(name);
 	return code;
+}
+
+int personal_job_create(struct machine *machine, const struct personal_job *personal, struct job **ret_job,
+                        struct error *refusal)
+{
+	const struct definition *definition;
+	int code = take_definition(machine, personal, &definition, refusal);
+	*ret_job = NULL;
+	if (code != 0 || definition == NULL)
+		return code;
+	code = job_create(machine, definition,
+	                  &(struct job_origin){.personal = personal, .is_retry = personal->envelope.size == 0}, ret_job);
+	return code != 0 ? code
+	                 : catalog_personal_input_use(machine->catalog, personal->input_name, (*ret_job)->id,
+	                                              personal->envelope);
 }
 
 int apply_personal_job(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
@@ -127,4 +139,88 @@ int apply_personal_job(struct machine *machine, const Log__Entry *command, struc
 	else if (code == 0)
 		*ret_answer = answer_error(refusal.code, "%s", refusal.text);
 	return code;
+}
+
+/* --- Changing an unfinished job --- */
+
+static void check_running(const struct machine *machine, const struct job *job, const Log__JobControl *control,
+                          const struct personal_job *personal, struct error *refusal)
+{
+	struct personal_definition compiled;
+	if (!job_settings_are_among(to_slice(control->text), " timeout "))
+		error_set(refusal, ERR_CONFLICT, "job %" PRIu64 " has running tasks, so only its time limit can change",
+		          job->id);
+	if (refusal->code != 0 || personal_definition_compile(machine->version, personal, &compiled, refusal) != 0)
+		return;
+	msec old = job->definition->job->timeout, new = compiled.definition.job->timeout;
+	if (control->registrar != REGISTRAR_ADMIN && old != 0 && (new == 0 || new > old))
+		error_set(refusal, ERR_DENIED, "permission denied: only an administrator can extend a running job");
+	personal_definition_finish(&compiled);
+}
+
+int personal_job_plan_update(const struct machine *machine, const struct job *job, const Log__JobControl *control,
+                             struct buffer *text, struct personal_job *ret_personal, struct error *refusal)
+{
+	const struct definition *definition = job->definition;
+	struct personal_job personal = {.owner = definition->job->owner};
+	struct buffer old = BUFFER_EMPTY, new = BUFFER_EMPTY;
+	if (!job_is_personal(job) || job->state == JOB_STOPPING)
+		error_set(refusal, ERR_CONFLICT, "job %" PRIu64 " is %s", job->id,
+		          job_is_personal(job) ? "stopping" : "not a personal job; change its file, and run that");
+	else if (!job_settings_are_among(to_slice(control->text), " timeout partition cpu memory gpus "))
+		error_set(refusal, ERR_INVALID,
+		          "only the time limit, the partition, the CPUs, the memory and the GPUs of a job can change");
+	if (refusal->code != 0)
+		return 0;
+	buffer_append_string(&old, "job old { ");
+	int code = catalog_personal_settings_read(machine->catalog, definition->name, definition->version, &old,
+	                                          &personal.is_confined, &personal.by_writer);
+	buffer_append_string(&old, "\n}");
+	if (code == 0)
+		job_settings_change(buffer_slice(&old), to_slice(control->text), &new, refusal);
+	personal.settings = slice_of(buffer_string(&new));
+	if (code == 0 && refusal->code == 0 && job->live > 0)
+		check_running(machine, job, control, &personal, refusal);
+	const struct demand change = {.before = definition->job,
+	                              .exceeds_ceilings = control->registrar == REGISTRAR_ADMIN};
+	if (code == 0 && refusal->code == 0)
+		code = policy_settle_job(machine, &personal, change, text, refusal);
+	personal.settings = slice_of(buffer_string(text));
+	*ret_personal = personal;
+	buffer_finish(&old);
+	buffer_finish(&new);
+	return code;
+}
+
+/* The running tasks keep their resources, so they can simply take the new definition. */
+static int replace_definition(struct machine *machine, struct job *job, const struct definition *definition)
+{
+	const struct definition *old = job->definition;
+	int code = jobs_flush(machine); /* Allocations that have ended may still refer to the old one. */
+	job->definition = definition;
+	for (struct allocation *one = job->allocations; one != NULL; one = allocation_next(one)) {
+		one->definition = definition;
+		allocation_dirty(machine, one);
+	}
+	job_changed(machine, job);
+	personal_definition_release(machine, old);
+	return code != 0 ? code : catalog_personal_settings_leave(machine->catalog, old->name, old->version);
+}
+
+int personal_job_update(struct machine *machine, const Log__JobControl *control, struct answer *ret_answer)
+{
+	struct job *job = job_asked(machine, control->job, false, ret_answer);
+	const struct definition *definition = NULL;
+	struct personal_job personal;
+	struct buffer text = BUFFER_EMPTY;
+	struct error refusal = {0};
+	if (job == NULL)
+		return 0;
+	int code = personal_job_plan_update(machine, job, control, &text, &personal, &refusal);
+	if (code == 0 && refusal.code == 0)
+		code = take_definition(machine, &personal, &definition, &refusal);
+	buffer_finish(&text);
+	if (refusal.code != 0)
+		*ret_answer = answer_error(refusal.code, "%s", refusal.text);
+	return code != 0 || definition == NULL ? code : replace_definition(machine, job, definition);
 }

@@ -11,6 +11,11 @@ int personal_job_create(struct machine *machine, const struct personal_job *pers
                         struct error *refusal);
 int apply_personal_job(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
 
+/* Describes an active job with the settings that JOB_ACTION_UPDATE would give it, or fills in `refusal`. `text` holds them. */
+int personal_job_plan_update(const struct machine *machine, const struct job *job, const Log__JobControl *control,
+                             struct buffer *text, struct personal_job *ret_personal, struct error *refusal);
+int personal_job_update(struct machine *machine, const Log__JobControl *control, struct answer *ret_answer);
+
 /* Finds the definition of a stored job, and counts the job as its user. Returns ERR_CORRUPT if there is none. */
 int personal_definition_load(struct machine *machine, struct slice owner, struct slice name, uint32_t version,
                              const struct definition **ret_definition);

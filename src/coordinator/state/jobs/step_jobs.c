@@ -7,7 +7,11 @@
 #include "coordinator/state/instances/control.h"
 #include "coordinator/state/instances/internal.h"
 #include "coordinator/state/jobs/internal.h"
+#include "coordinator/state/jobs/policy.h"
+#include "workflow/jobs/personal_settings.h"
 #include "workflow/jobs/step_job.h"
+
+#define JOB_IS_NEW 0 /* This stands for the id of the job that is created next. */
 
 static bool awaits_admission(const struct machine *machine, const struct call *call)
 {
@@ -22,21 +26,62 @@ struct computed_job {
 	struct computed_job *next_unused;
 };
 
-const struct definition *step_job_definition(struct machine *machine, const struct definition *process,
-                                             struct slice args, uint64_t attempt)
+static bool is_computed(const struct process_settings *process)
 {
-	struct step_demand demand;
-	if (!process_computes_demand(&process->settings))
-		return registry_step_job(machine->registry, process, attempt_number(attempt));
-	struct computed_job *computed = mem_zero(sizeof *computed);
-	step_demand_of(process, args, attempt_number(attempt), &demand, NULL); /* The task reports an error. */
-	computed->definition = *step_job_derive(process, &demand, &computed->arena);
-	return &computed->definition;
+	return process_computes_demand(process) || process->isolation.is_of_person;
 }
 
 bool step_job_is_computed(const struct job *job)
 {
-	return job_is_step(job) && process_computes_demand(&job->definition->job->step_of->settings);
+	return job_is_step(job) && is_computed(&job->definition->job->step_of->settings);
+}
+
+/* A refused step reserves nothing, so that some node soon reports the refusal as the failure of the attempt. */
+static void obey(struct computed_job *computed, const struct step_policy *policy)
+{
+	struct job_settings *job = computed->definition.job;
+	struct arena *arena = &computed->arena;
+	job->memory = policy->memory;
+	job->timeout = policy->timeout;
+	job->refusal = slice_of(arena_string(arena, slice_of(policy->refusal.text)));
+	if (job->refusal.size != 0)
+		job->memory = job->cpu = job->resources.count = 0;
+	else if (policy->partition.name[0] != '\0')
+		job_enter_partition(job, arena_string(arena, slice_of(policy->partition.name)),
+		                    arena_string(arena, slice_of(policy->partition.tag)), arena);
+}
+
+static int apply_policy(struct machine *machine, uint64_t id, struct computed_job *computed)
+{
+	struct step_policy policy;
+	bool is_new = id == JOB_IS_NEW;
+	int code = is_new ? policy_settle_step(machine->catalog, computed->definition.job, &policy)
+	                  : catalog_step_policy_read(machine->catalog, id, &policy);
+	if (code != 0)
+		return code;
+	obey(computed, &policy);
+	return is_new ? catalog_step_policy_put(machine->catalog, machine->next_job, &policy) : 0;
+}
+
+int step_job_definition(struct machine *machine, uint64_t id, struct slice args, uint64_t attempt,
+                        const struct definition **definition)
+{
+	const struct definition *process = *definition;
+	struct step_demand demand;
+	if (!is_computed(&process->settings)) {
+		*definition = registry_step_job(machine->registry, process, attempt_number(attempt));
+		return 0;
+	}
+	struct computed_job *computed = mem_zero(sizeof *computed);
+	step_demand_of(process, args, attempt_number(attempt), &demand, NULL); /* The task reports an error. */
+	computed->definition = *step_job_derive(process, &demand, &computed->arena);
+	*definition = &computed->definition;
+	int code = process->settings.isolation.is_of_person ? apply_policy(machine, id, computed) : 0;
+	if (code != 0) {
+		arena_finish(&computed->arena);
+		mem_free(computed);
+	}
+	return code;
 }
 
 void step_job_release(struct machine *machine, const struct job *job)
@@ -67,7 +112,9 @@ static int create_job(struct machine *machine, struct call *call, uint64_t attem
 	};
 	struct job *job;
 	call_changed(machine, call);
-	return job_create(machine, step_job_definition(machine, call->process, origin.args, attempt), &origin, &job);
+	const struct definition *definition = call->process;
+	int code = step_job_definition(machine, JOB_IS_NEW, origin.args, attempt, &definition);
+	return code != 0 ? code : job_create(machine, definition, &origin, &job);
 }
 
 /* A call with `job` is admitted only if it has waited for a look-up (node/calls/lookups.h). */

@@ -29,10 +29,10 @@ int step_job_assign(struct machine *machine, struct call *call, uint64_t attempt
 int step_job_return(struct machine *machine, struct call *call, uint64_t first, Log__Returned returned,
                     struct error *error);
 
-/* Returns the definition for the job of an attempt. If the process computes its resources or its timeout, that job owns
- * the definition, which is released with it and freed by the next sweep, as that of a personal job is. */
-const struct definition *step_job_definition(struct machine *machine, const struct definition *process,
-                                             struct slice args, uint64_t attempt);
+/* Replaces the definition of a process by that for the job `id` of one attempt. If the process is a person's, or computes
+ * its resources or its timeout, that job owns the definition, which is released with it and freed by the next sweep. */
+int step_job_definition(struct machine *machine, uint64_t id, struct slice args, uint64_t attempt,
+                        const struct definition **definition);
 bool step_job_is_computed(const struct job *job);
 void step_job_release(struct machine *machine, const struct job *job);
 void step_jobs_sweep(struct machine *machine);

@@ -1,6 +1,8 @@
-/* The requests that submit a personal job and read its private input. The node that receives an input encrypts it
+/* The requests that submit a personal job, change it and read its private input. The node that receives an input encrypts it
  * immediately, so only an envelope is queued, forwarded or proposed. */
 #include "catalog/tables/jobs/personal_jobs.h"
+#include "coordinator/state/jobs/personal_jobs.h"
+#include "coordinator/state/jobs/policy.h"
 #include "node/api/access.h"
 #include "node/api/handlers.h"
 #include "node/cluster/people.h"
@@ -51,10 +53,21 @@ static int check_job(const struct node *node, const struct personal_job *job, st
 		return code;
 	code = people_check_nodes(node, job->owner, job->is_confined, error);
 	code = code != 0 ? code : placing_check(node, &compiled.definition, error);
-	if (code == 0)
+	if (code == 0 && compiled.definition.job->partition.size != 0)
+		code = plan_refuse_misfit(node, compiled.definition.job, error);
+	else if (code == 0)
 		plan_warn_of_misfit(node, &compiled.definition, compiled.definition.job->count, warnings);
 	personal_definition_finish(&compiled);
 	return code;
+}
+
+/* Replaces the job's settings with those that the policy gives it, which `text` then holds. */
+static int settle(const struct node *node, struct personal_job *job, struct buffer *text, struct error *error)
+{
+	int code = policy_settle_job(node->machine, job, (struct demand){0}, text, error);
+	job->settings = slice_of(buffer_string(text));
+	return code != 0 ? error_set(error, code, "cannot read the catalog: %s", catalog_error(node->catalog))
+	                 : error->code;
 }
 
 /* During a rotation the receiving node may have used another key, so the leader encrypts the input with its own. */
@@ -76,8 +89,8 @@ static int seal_again(const struct request *request, struct slice name, struct b
 void request_submit_job(const struct request *request)
 {
 	const Clusterd__Wire__SubmitJob *body = request->message->submit_job;
-	struct buffer envelope = BUFFER_EMPTY, warnings = BUFFER_EMPTY;
-	struct error error;
+	struct buffer envelope = BUFFER_EMPTY, warnings = BUFFER_EMPTY, settings = BUFFER_EMPTY;
+	struct error error = {0};
 	char input_name[64];
 	const char *person = request_person(request);
 	bool by_writer = person == NULL && request_registrar(request) == REGISTRAR_WRITER;
@@ -90,7 +103,7 @@ void request_submit_job(const struct request *request)
 	                           .label = slice_of(body->label),
 	                           .settings = slice_of(body->settings),
 	                           .input_name = slice_of(input_name)};
-	if (check_job(request->node, &job, &warnings, &error) != 0 ||
+	if (settle(request->node, &job, &settings, &error) != 0 || check_job(request->node, &job, &warnings, &error) != 0 ||
 	    seal_again(request, job.input_name, &envelope, &error) != 0) {
 		request_refuse(request, error.code, "%s", error.text);
 	} else {
@@ -103,8 +116,30 @@ void request_submit_job(const struct request *request)
 		                                              .envelope = to_bytes(buffer_slice(&envelope))));
 		request_propose_warning(request, &command, buffer_slice(&warnings));
 	}
+	buffer_finish(&settings);
 	buffer_finish(&warnings);
 	buffer_finish(&envelope);
+}
+
+bool request_admits_update(const struct request *request, const struct job *job, const Log__JobControl *control)
+{
+	const struct node *node = request->node;
+	struct personal_definition compiled;
+	struct personal_job personal;
+	struct buffer text = BUFFER_EMPTY;
+	struct error refusal = {0}, misfit = {0};
+	if (control->text.len > PERSONAL_SETTINGS_MAX)
+		error_set(&misfit, ERR_LIMIT, "the new settings can have at most %u bytes", PERSONAL_SETTINGS_MAX);
+	else if (job != NULL && job->live == 0 &&
+	         personal_job_plan_update(node->machine, job, control, &text, &personal, &refusal) == 0 &&
+	         refusal.code == 0 && personal_definition_compile(versions_current(node), &personal, &compiled, &refusal) == 0) {
+		plan_refuse_misfit(node, compiled.definition.job, &misfit);
+		personal_definition_finish(&compiled);
+	}
+	buffer_finish(&text);
+	if (misfit.code != 0)
+		request_refuse(request, misfit.code, "%s", misfit.text);
+	return misfit.code == 0;
 }
 
 void request_read_job_input(const struct request *request)

@@ -1,4 +1,5 @@
 /* The request that pauses, resumes, backfills or triggers a periodic job, or steers a batch job. */
+#include "node/api/access.h"
 #include "node/api/handlers.h"
 
 #include "coordinator/state/jobs/jobs.h"
@@ -26,6 +27,14 @@ void request_control_schedule(const struct request *request)
 	control->task = control->action == JOB_ACTION_SET_PRIORITY ? body->priority : 0;
 	if (control->action == JOB_ACTION_REQUEUE_TASK || control->action == JOB_ACTION_STOP_TASK)
 		control->task = body->task;
+	bool updates = control->action == JOB_ACTION_UPDATE;
+	bool holds = (control->action == JOB_ACTION_PAUSE || control->action == JOB_ACTION_RESUME) && job != NULL &&
+	             job_is_personal(job);
+	control->registrar = updates || holds ? request_registrar(request) : REGISTRAR_UNRECORDED;
+	control->task |= control->action == JOB_ACTION_PAUSE && control->registrar == REGISTRAR_ADMIN && body->as_owner;
+	control->text = bytes_of(updates ? body->settings : "");
+	if (updates && !request_admits_update(request, job, control))
+		return;
 	control->times = times;
 	/* The state machine refuses any other job. */
 	if (control->action == JOB_ACTION_BACKFILL && job != NULL && job_kind(job) == JOB_PERIODIC &&
