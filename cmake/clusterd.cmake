@@ -1,5 +1,12 @@
 # Flags on targets, libraries by directory, packages.
 
+if(NOT (CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_C_COMPILER_VERSION VERSION_GREATER_EQUAL 16) AND
+    NOT (CMAKE_C_COMPILER_ID STREQUAL "Clang" AND CMAKE_C_COMPILER_VERSION VERSION_GREATER_EQUAL 22))
+  message(FATAL_ERROR "clusterd needs GCC 16 or Clang 22, but ${CMAKE_C_COMPILER} is ${CMAKE_C_COMPILER_ID} "
+    "${CMAKE_C_COMPILER_VERSION}. Set CC to a newer compiler, and delete the build directory.")
+endif()
+set(CMAKE_C_STANDARD 23)
+
 find_package(PkgConfig REQUIRED)
 
 # clusterd_dependency(NAME MODULE…) defines PkgConfig::NAME. A self-contained program names the libraries with -l, so that the
@@ -57,7 +64,7 @@ if(CLUSTERD_FUZZ AND NOT CMAKE_C_COMPILER_ID STREQUAL "Clang")
 endif()
 
 add_library(clusterd_flags INTERFACE)
-target_compile_features(clusterd_flags INTERFACE c_std_11)
+target_compile_features(clusterd_flags INTERFACE c_std_23)
 target_compile_definitions(clusterd_flags INTERFACE _GNU_SOURCE)
 target_compile_options(clusterd_flags INTERFACE
   -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wstrict-prototypes -Wmissing-prototypes

@@ -3,7 +3,7 @@
 #   cmake -DINPUT=log.proto -DOUTPUT=DIRECTORY -P log_macros.cmake
 # log_macros.h has the enumerations, and the macros that build messages, which src/coordinator/command.h describes.
 # log_checks.h has the checks of each message, for src/wire/commands/validation.c.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 
 file(READ "${INPUT}" text)
 # CMake's lists give these characters a meaning, so the patterns below see "@" for each semicolon, and no brackets.

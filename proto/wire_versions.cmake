@@ -1,7 +1,7 @@
 # Turns the "since N" comments of wire.proto into lists of C macros; the top of that file explains the comments. It fails if
 # a field or an enum value that a Request can contain has no version.
 #   cmake -DINPUT=wire.proto -DOUTPUT=wire_versions.h -P wire_versions.cmake
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 
 file(READ "${INPUT}" text)
 # CMake's lists give these characters a meaning, so the patterns below see a comma for each semicolon, and no brackets.

@@ -1,6 +1,6 @@
 # Programs of others, in little: they see clusterd.h only.
 add_library(clusterd_example_flags INTERFACE)
-target_compile_options(clusterd_example_flags INTERFACE -std=gnu11 -Wall -Wextra -Wpedantic -Wconversion -Wshadow
+target_compile_options(clusterd_example_flags INTERFACE -std=gnu23 -Wall -Wextra -Wpedantic -Wconversion -Wshadow
   $<$<BOOL:${CLUSTERD_WERROR}>:-Werror>)
 if(CLUSTERD_SANITIZE)
   target_compile_options(clusterd_example_flags INTERFACE -fsanitize=${CLUSTERD_SANITIZE})

@@ -9,7 +9,7 @@ cd "${work:?}" || exit 1
 
 echo 'big_[0-9] repeats small' >long.txt
 cat >CMakeLists.txt <<END
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(small NONE)
 enable_testing()
 configure_file("$root/tests/each_test.cmake" each_test.cmake @ONLY)

@@ -11,7 +11,7 @@ for program in src/daemon/clusterd src/client/library extensions/store/store tes
 done
 echo 'int main(void) { return 0; }' >main.c
 cat >CMakeLists.txt <<'END'
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(small C)
 enable_testing()
 foreach(directory src/daemon src/client extensions/store tests)

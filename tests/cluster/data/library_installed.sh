@@ -11,9 +11,9 @@ mkdir "$work/shared" "$work/static"
 read -ra cflags <<<"$(pkg-config --cflags clusterd)"
 read -ra libs <<<"$(pkg-config --libs clusterd)"
 for example in echo leader members publisher subscriber watch worker workflow; do
-	$cc -std=gnu11 -Wall -Wextra -Wpedantic -Werror "$source/$example.c" -o "$work/shared/$example" \
+	$cc -std=gnu23 -Wall -Wextra -Wpedantic -Werror "$source/$example.c" -o "$work/shared/$example" \
 		"${cflags[@]}" "${libs[@]}" || fail "$example.c cannot be compiled"
-	$cc -std=gnu11 "$source/$example.c" -o "$work/static/$example" "${cflags[@]}" \
+	$cc -std=gnu23 "$source/$example.c" -o "$work/static/$example" "${cflags[@]}" \
 		"$work/root$libdir/libclusterd.a" -lprotobuf-c -lxxhash -lssl -lcrypto || fail "$example.c cannot be linked statically"
 done
 unset PKG_CONFIG_PATH

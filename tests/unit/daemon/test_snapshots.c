@@ -511,7 +511,7 @@ static void installation_goes_beside_checkpoints_and_readers(void **state)
 	for (int i = 0; i < 3; i++)
 		disk_checkpoint(taker.disk);
 	snapshots_install(taker.snapshots, &giver.snapshot, "");
-	for (int i = 0; taker.installed == 0; i++) {
+	while (taker.installed == 0) {
 		disk_checkpoint(taker.disk);
 		wait_for(&taker.checkpointed, taker.checkpointed + 1);
 	}
