@@ -25,10 +25,7 @@ struct clusterd_start_options {
 	const char *signal_value;
 	uint64_t version; /* of the workflow; 0: the newest */
 };
-#define CLUSTERD_START_OPTIONS                                                                     \
-	{                                                                                          \
-		sizeof(struct clusterd_start_options), NULL, 0, 0, NULL, 0, 0, NULL, NULL, NULL, 0 \
-	}
+#define CLUSTERD_START_OPTIONS {sizeof(struct clusterd_start_options), NULL, 0, 0, NULL, 0, 0, NULL, NULL, NULL, 0}
 
 /* Like clusterd_workflow_start. Initialize `options` with CLUSTERD_START_OPTIONS. */
 int clusterd_workflow_start_with(struct clusterd_client *client, const char *workflow, const char *arguments,

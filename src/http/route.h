@@ -84,22 +84,10 @@ extern const struct route cluster_routes[], definition_routes[], workflow_routes
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
 #define PARAMETERS(...) ((const struct parameter[]){__VA_ARGS__, {.name = NULL}})
 /* After the description, a parameter may set .field, .required and .shape. */
-#define PATH(label, kind, ...)                                                                       \
-	{                                                                                            \
-		.name = label, .place = IN_PATH, .type = kind, .required = true, .help = __VA_ARGS__ \
-	}
-#define QUERY(label, kind, ...)                                                     \
-	{                                                                           \
-		.name = label, .place = IN_QUERY, .type = kind, .help = __VA_ARGS__ \
-	}
-#define MEMBER(label, kind, ...)                                                   \
-	{                                                                          \
-		.name = label, .place = IN_BODY, .type = kind, .help = __VA_ARGS__ \
-	}
-#define HEADER(label, ...)                                                              \
-	{                                                                               \
-		.name = label, .place = IN_HEADER, .type = AS_TEXT, .help = __VA_ARGS__ \
-	}
+#define PATH(label, kind, ...) {.name = label, .place = IN_PATH, .type = kind, .required = true, .help = __VA_ARGS__}
+#define QUERY(label, kind, ...) {.name = label, .place = IN_QUERY, .type = kind, .help = __VA_ARGS__}
+#define MEMBER(label, kind, ...) {.name = label, .place = IN_BODY, .type = kind, .help = __VA_ARGS__}
+#define HEADER(label, ...) {.name = label, .place = IN_HEADER, .type = AS_TEXT, .help = __VA_ARGS__}
 
 #define CONSISTENCY                                                                  \
 	QUERY("consistency", AS_TEXT, "linearizable (the default), leader or local", \

@@ -38,7 +38,8 @@ int script_copy_choose_path(char ret_path[SCRIPT_COPY_PATH_SIZE])
 	if (getrandom(bytes, sizeof bytes, 0) != (ssize_t)sizeof bytes)
 		return -1;
 	hex_encode(bytes, sizeof bytes, digits);
-	snprintf(ret_path, SCRIPT_COPY_PATH_SIZE, "/%s/clusterd-script-%s/" FILE_NAME, geteuid() == 0 ? "run" : "tmp", digits);
+	snprintf(ret_path, SCRIPT_COPY_PATH_SIZE, "/%s/clusterd-script-%s/" FILE_NAME, geteuid() == 0 ? "run" : "tmp",
+	         digits);
 	return 0;
 }
 

@@ -117,7 +117,8 @@ bool unix_user_find(const char *name, struct arena *arena, struct unix_user *ret
 		return unix_user_ask_getent(name, arena, ret_user);
 	if (getpwnam_r(name, &entry, arena_alloc(arena, ENTRY_SIZE), ENTRY_SIZE, &found) != 0 || found == NULL)
 		return false;
-	*ret_user = (struct unix_user){.name = entry.pw_name, .home = entry.pw_dir, .uid = entry.pw_uid, .gid = entry.pw_gid};
+	*ret_user = (struct unix_user){
+		.name = entry.pw_name, .home = entry.pw_dir, .uid = entry.pw_uid, .gid = entry.pw_gid};
 	list_groups(arena, ret_user);
 	return true;
 }

@@ -384,9 +384,9 @@ static enum fate fate_of(const struct walk *walk, const struct place *place, con
 		return may_go ? REMOVED : new != NULL ? RENAMED : STAYS;
 	if (!is_directory && (old == NULL || old->stamp != stamp_of(&place->status)) && !hash_content(place, &content))
 		return REMOVED;
-	return is_directory || content == new->content ? STAYS
-	       : old != NULL &&content == old->content ? REPLACED
-	                                               : REMOVED;
+	return is_directory || content == new->content  ? STAYS
+	       : old != NULL && content == old->content ? REPLACED
+	                                                : REMOVED;
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX limits it */
@@ -414,7 +414,7 @@ static int make_room(struct walk *walk, const struct place *place)
 		print_path(place, &walk->names);
 		buffer_format(&walk->names, fate == RENAMED ? ".before-%s\n" : "%.0s\n", walk->new.header.name);
 	}
-	return fate >= RENAMED || walk->only_names ? 0 : save(walk, place, fate, new != NULL &&new->stamp != 0);
+	return fate >= RENAMED || walk->only_names ? 0 : save(walk, place, fate, new != NULL && new->stamp != 0);
 }
 
 static void write_names(struct walk *walk, struct json_writer *json)

@@ -15,7 +15,8 @@ enum end_cause {
 
 static inline const char *end_cause_name(enum end_cause cause)
 {
-	static const char *const names[END_CAUSES] = {"", "timeout", "out_of_memory", "client_gone", "node_fault", "other_uid"};
+	static const char *const names[END_CAUSES] = {"",           "timeout",  "out_of_memory", "client_gone",
+	                                              "node_fault", "other_uid"};
 	return names[cause];
 }
 

@@ -219,8 +219,8 @@ enum {
 	FEATURE_SHARED_PATHS = 12,      /* The type Path exists, and host paths and URLs in a command prevent reuse. */
 	FEATURE_RELEASED_KEYS = 12,     /* A release of files keeps the keys of the calls. */
 	FEATURE_REUSED_WARNINGS = 12,   /* A result keeps the warnings of its step, and a hit repeats them. */
-	FEATURE_POLICY = 12,            /* There are partitions, quotas, bound accounts and shares of the audit table. */
-	FEATURE_SINGLE_STARTS = 12,     /* A personal task, and a lost one without retries, does not start twice. */
+	FEATURE_POLICY = 12,        /* There are partitions, quotas, bound accounts and shares of the audit table. */
+	FEATURE_SINGLE_STARTS = 12, /* A personal task, and a lost one without retries, does not start twice. */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

@@ -30,7 +30,7 @@ static struct known_account {
 	char name[64];
 	struct account account;
 	gid_t groups[KNOWN_GROUPS_MAX];
-} * known;
+} *known;
 
 void account_share_lookups(void)
 {

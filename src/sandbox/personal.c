@@ -65,7 +65,8 @@ static const char *find_owner(struct isolated *isolated)
 static void give_script(struct isolated *isolated)
 {
 	if (isolated->account.switches && script_copy_share(isolated->launch->argv[0], isolated->account.uid) != 0)
-		fail(isolated, PERSONAL_NODE_FAULT, "cannot let the owner read the copy of the script: %s", strerror(errno));
+		fail(isolated, PERSONAL_NODE_FAULT, "cannot let the owner read the copy of the script: %s",
+		     strerror(errno));
 }
 
 /* Call this when one of the job's paths has failed. If the node lacks the home too, it has probably not mounted either. */

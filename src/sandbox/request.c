@@ -9,9 +9,9 @@
 #define COUNT(array) (sizeof(array) / sizeof *(array))
 
 static const size_t texts[] = {
-	AT(user),         AT(cgroup),        AT(program),      AT(search),          AT(image),
-	AT(templates),    AT(node_address),  AT(node_dns),     AT(tasks_directory), AT(runtime.program),
-	AT(root_changes), AT(host_name),     AT(hosts),        AT(directory),       AT(outputs),
+	AT(user),         AT(cgroup),        AT(program),       AT(search),          AT(image),
+	AT(templates),    AT(node_address),  AT(node_dns),      AT(tasks_directory), AT(runtime.program),
+	AT(root_changes), AT(host_name),     AT(hosts),         AT(directory),       AT(outputs),
 	AT(person.node),  AT(person.output), AT(person.errors), AT(person.runner)};
 static const size_t lists[] = {AT(read_only),        AT(writable),       AT(hidden),         AT(allowed_read_only),
                                AT(allowed_writable), AT(allowed_users),  AT(volume_sources), AT(volume_targets),

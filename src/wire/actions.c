@@ -8,10 +8,7 @@
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
 #define CONTROL(action, name, past, node, route, bulk) \
 	{.request = BODY(CONTROL), CONTROL_ON_WIRE(action), CONTROL_##action, MEMBERS_OF node},
-#define ROW(type, value, logged, name)                   \
-	{                                                \
-		BODY(type), value, logged, .audit = name \
-	}
+#define ROW(type, value, logged, name) {BODY(type), value, logged, .audit = name}
 #define VOLUME(action) CLUSTERD__WIRE__VOLUME_ACTION__VOLUME_##action
 #define MOVE(step) CLUSTERD__WIRE__MOVE_VOLUMES__STEP__##step
 

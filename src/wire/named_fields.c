@@ -7,10 +7,8 @@
 #include <stddef.h>
 
 #define SHARED_VOLUMES "all-jobs"
-#define FIELD(descriptor, type, field, kind)                                                                       \
-	{                                                                                                          \
-		&clusterd__wire__##descriptor##__descriptor, offsetof(Clusterd__Wire__##type, field), FIELD_##kind \
-	}
+#define FIELD(descriptor, type, field, kind) \
+	{&clusterd__wire__##descriptor##__descriptor, offsetof(Clusterd__Wire__##type, field), FIELD_##kind}
 #define IS(message, type) ((message)->descriptor == &clusterd__wire__##type##__descriptor)
 
 static const struct named_field {

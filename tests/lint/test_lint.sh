@@ -2,7 +2,7 @@
 # Runs tools/lint on a small project of its own, first without git and then with a history. Each linter must reject a bad new
 # file, exempt files must be skipped, and the list of exempt files must not grow or go stale.
 . "$(dirname "$0")/../cluster/lib/node.sh"
-hash clang-format clang-tidy shellcheck git || { echo "skipped: the linters are missing; install them with tools/bootstrap --lint" && exit 77; }
+hash clang-format-22 clang-tidy-22 shellcheck git || { echo "skipped: the linters are missing; install them with tools/bootstrap --lint" && exit 77; }
 
 mkdir -p "$work"/tree/{tools,src,build/dev}
 cd "$work/tree" || exit 1

@@ -32,8 +32,8 @@ enum node_kind {
 	NODE_FAIL,       /* fail after a, where a is a call */
 	NODE_DIVIDE,     /* 12 / (a % 3), where a is a call */
 	NODE_TRY,        /* try a else f -> b; without b, fail f */
-	NODE_RACE, /* race { v = a -> v + c  v = b -> v  sleep(…) -> d }, where a and b are calls; d is optional */
-	NODE_EACH, /* the sum of each over a, which is a call */
+	NODE_RACE,      /* race { v = a -> v + c  v = b -> v  sleep(…) -> d }, where a and b are calls; d is optional */
+	NODE_EACH,      /* the sum of each over a, which is a call */
 	NODE_RACE_EACH, /* race each over a, which is a call */
 	NODE_KIND_COUNT,
 };

@@ -43,7 +43,7 @@ void chunks_send(struct server *server, uint64_t connection, struct chunk_sender
 	batch.attempt = writer->call.attempt;
 	batch.receipt = writer->receipt;
 	batch.seq = writer->seq;
-	batch.stream = (char *)(uintptr_t) "out";
+	batch.stream = (char *)(uintptr_t)"out";
 	batch.values = (ProtobufCBinaryData){values.size, (uint8_t *)values.data};
 	body.worker = sender->worker;
 	body.batches = batches;

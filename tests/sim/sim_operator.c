@@ -252,7 +252,7 @@ static void operator_fill(struct sim *sim, const struct client_request *request,
 		message->body_case = CLUSTERD__WIRE__REQUEST__BODY_SIGNAL;
 		signal.instance = order->instance;
 		signal.name = (char *)(uintptr_t)flow_signal_name(FLOW_FUNCTION, 0);
-		signal.key = (char *)(uintptr_t) "\"k\"";
+		signal.key = (char *)(uintptr_t)"\"k\"";
 		flow_signal_value(FLOW_FUNCTION, order->x, 0, &sim->scratch);
 		break;
 	}

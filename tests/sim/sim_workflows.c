@@ -127,7 +127,7 @@ static void send_signal(struct sim *sim, const struct client_request *request, C
 {
 	body->instance = request->run->id;
 	body->name = (char *)(uintptr_t)flow_signal_name(request->run->flow, request->number);
-	body->key = (char *)(uintptr_t) "\"k\"";
+	body->key = (char *)(uintptr_t)"\"k\"";
 	flow_signal_value(request->run->flow, request->run->x, request->number, &sim->scratch);
 }
 

@@ -113,7 +113,7 @@ of a quota delete alice
 has "a step has a CPU and the partition's defaults" "$(step Usual)" "a 1 1024"
 has "it can name a partition" "$(step Chosen)" '"b'
 has "it has the ceilings" "$(step TooLong)" "at most 1d"
-has "and the quota" "$(step TooWide --n 3)" "the quota of alice is 2 CPUs"
+has "and the quota" "$(step TooWide 3)" "the quota of alice is 2 CPUs"
 
 { of a partition delete gpu && of a partition delete short && of a quota delete --everyone; } || fail "the rules stay"
 same "without partitions, tags serve again" "$(field "$(waiting -c 4 -p kind=gpu)" '%P %l')" "kind=gpu UNLIMITED"

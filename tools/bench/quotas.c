@@ -55,9 +55,10 @@ static double run(int64_t cpus)
 	for (uint64_t ended = 1; ended <= JOBS; ended++) {
 		while (scheduler_next(scheduler, 0, &found)) {
 			job_of[++placed] = found.job;
-			scheduler_allocated(scheduler,
-			                    &(struct scheduler_allocation){.id = placed, .job = found.job, .node = found.node},
-			                    &settings[found.job % (OWNERS * SHAPES)]);
+			scheduler_allocated(
+				scheduler,
+				&(struct scheduler_allocation){.id = placed, .job = found.job, .node = found.node},
+				&settings[found.job % (OWNERS * SHAPES)]);
 		}
 		scheduler_released(scheduler, ended);
 		scheduler_job_remove(scheduler, job_of[ended]);

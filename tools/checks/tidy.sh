@@ -4,4 +4,4 @@
 
 build clang clusterd_proto
 find src tools -name '*.c' | grep -vxFf <(cut -d ' ' -f 1 tools/lint-exempt) |
-	xargs -P "$jobs" -n 4 clang-tidy --quiet -p build/clang 2>/dev/null
+	xargs -P "$jobs" -n 4 clang-tidy-22 --quiet -p build/clang 2>/dev/null

@@ -39,7 +39,7 @@ static void warn_of_differences(struct service *service, struct value *from, con
 		if (entry->is_directory && (entry->mode & OTHERS_WRITE) != 0)
 			open = entry;
 		if (!entry->is_directory && (entry->mode & OTHERS_READ) == 0 && entry->owner != 0)
-		private = entry;
+			private = entry;
 	}
 	if (open != NULL)
 		warn(service->translator, from,

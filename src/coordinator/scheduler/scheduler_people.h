@@ -2,9 +2,11 @@
 #ifndef CLUSTERD_COORDINATOR_SCHEDULER_PEOPLE_H
 #define CLUSTERD_COORDINATOR_SCHEDULER_PEOPLE_H
 
-void person_attach(struct scheduler *scheduler, struct job *job, const struct job_settings *settings); /* if it is personal */
+void person_attach(struct scheduler *scheduler, struct job *job,
+                   const struct job_settings *settings); /* if it is personal */
 void person_detach(struct scheduler *scheduler, struct job *job);
-void person_count(struct scheduler *scheduler, struct person *person, const struct allocation *allocation, int32_t sign);
+void person_count(struct scheduler *scheduler, struct person *person, const struct allocation *allocation,
+                  int32_t sign);
 enum quota_resource person_exceeded_by(const struct scheduler *scheduler, const struct job *job);
 
 static inline bool job_is_over_quota(const struct scheduler *scheduler, const struct job *job)

@@ -184,7 +184,8 @@ static int write_own_request(struct machine *machine, const struct job *job)
 {
 	if (!job_is_over(job->state))
 		return put_request(machine, job->definition, -(int64_t)job->id);
-	int code = job_person(job->definition->job).size != 0 ? catalog_step_policy_delete(machine->catalog, job->id) : 0;
+	int code = job_person(job->definition->job).size != 0 ? catalog_step_policy_delete(machine->catalog, job->id)
+	                                                      : 0;
 	return code != 0 ? code
 	                 : catalog_task_request_delete(machine->catalog, job->definition->name,
 	                                               job->definition->version, -(int64_t)job->id);

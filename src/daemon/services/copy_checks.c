@@ -270,7 +270,7 @@ static bool has_store(const struct copy_checks *checks)
 static void call_store(struct copy_checks *checks, uint32_t stream, const char *method, uint32_t timeout_ms)
 {
 	Clusterd__Wire__CallService call = CLUSTERD__WIRE__CALL_SERVICE__INIT;
-	call.service = (char *)(uintptr_t) "store";
+	call.service = (char *)(uintptr_t)"store";
 	call.method = (char *)(uintptr_t)method;
 	call.timeout_ms = timeout_ms;
 	extensions_request(*checks->options.extensions, COPY_CHECKS_CONNECTION, stream, &call, SLICE(""));

@@ -118,7 +118,7 @@ static bool router_runs(const struct router_control *control)
 
 static void start_router(struct router_control *control)
 {
-	char *argv[] = {(char *)(uintptr_t) "clusterd", (char *)(uintptr_t)ROUTER_ARGUMENT, control->path, NULL};
+	char *argv[] = {(char *)(uintptr_t)"clusterd", (char *)(uintptr_t)ROUTER_ARGUMENT, control->path, NULL};
 	const char *search = getenv("PATH");
 	char *env[] = {mem_format("PATH=%s", search != NULL ? search : ""), NULL};
 	posix_spawn_file_actions_t actions;

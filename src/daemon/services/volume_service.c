@@ -470,7 +470,7 @@ static int prepare(struct errand *errand, const Clusterd__Wire__VolumeFiles *bod
 {
 	struct volume_service *service = errand->service;
 	struct error *error = &errand->error;
-	static int (*const works[])(struct errand * errand) = {
+	static int (*const works[])(struct errand *errand) = {
 		[ACTION(MEASURE)] = measure,      [ACTION(EXPORT)] = begin_transfer, [ACTION(IMPORT)] = begin_transfer,
 		[ACTION(DELETE)] = empty_deleted, [ACTION(ADOPT)] = adopt,
 	};

@@ -18,11 +18,9 @@
 #include <unistd.h>
 
 #define MINUTE_MS ((msec)60000)
-#define NUMBERS(point)                                                                                          \
-	{                                                                                                       \
-		&(point).count, &(point).kills, &(point).cpu_sum, &(point).cpu, &(point).memory, &(point).disk, \
-			&(point).version                                                                        \
-	}
+#define NUMBERS(point)                                                    \
+	{&(point).count,  &(point).kills, &(point).cpu_sum, &(point).cpu, \
+	 &(point).memory, &(point).disk,  &(point).version}
 
 static const struct {
 	const char *name;

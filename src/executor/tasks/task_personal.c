@@ -277,8 +277,8 @@ int task_personal_prepare(struct task *task, const char *work, struct supervised
 
 void task_personal_note_exit(struct task *task, const struct supervised_exit *how)
 {
-	if (!how->not_started || task->order == NULL || task->order->personal == NULL || !task->order->personal->declines ||
-	    task->stopping ||
+	if (!how->not_started || task->order == NULL || task->order->personal == NULL ||
+	    !task->order->personal->declines || task->stopping ||
 	    (how->failure != PERSONAL_NODE_FAULT && how->failure != PERSONAL_OTHER_UID && how->failure != ETIMEDOUT))
 		return;
 	task->lost = true;

@@ -62,7 +62,7 @@ bool parts_intercept(const struct request *request)
 			continue;
 		valid = secret_seal_received(request, slice_of(part->name), to_slice(part->value), &envelope);
 		part->value = to_bytes((struct slice){arena_string(&arena, buffer_slice(&envelope)), envelope.size});
-		message.idempotency_key = message.fingerprint = (char *)(uintptr_t) ""; /* as for put_secret */
+		message.idempotency_key = message.fingerprint = (char *)(uintptr_t)""; /* as for put_secret */
 		buffer_finish(&envelope);
 	}
 	if (valid)

@@ -119,7 +119,8 @@ void owner_faults_find_problems(const struct node *node, struct problem_list *li
 		struct problem *problem = problem_add(list, PROBLEM_NODE_FAILING, slice_of(use->name),
 		                                      "the jobs of %s keep away from this node, because a task %s",
 		                                      owner_of(fault), fault->cause.text);
-		problem_remedy(list, problem, "Repair that on the node. The waiting jobs try it again within five minutes.");
+		problem_remedy(list, problem,
+		               "Repair that on the node. The waiting jobs try it again within five minutes.");
 	}
 }
 

@@ -31,7 +31,8 @@ void task_order_add_personal(struct node *node, const struct allocation *allocat
 	struct catalog_account account = {0};
 	const struct job_settings *settings = allocation->definition->job;
 	struct error error;
-	int code = job_person(settings).size != 0 ? catalog_account_read(node->catalog, job_person(settings), &account) : 0;
+	int code = job_person(settings).size != 0 ? catalog_account_read(node->catalog, job_person(settings), &account)
+	                                          : 0;
 	if (code == 0 && job_is_personal(allocation->job))
 		code = catalog_personal_job_read(node->catalog, allocation->job->id, true, &job);
 	if (code != 0) {
@@ -48,7 +49,8 @@ void task_order_add_personal(struct node *node, const struct allocation *allocat
 	personal->input_name = keep(&job.input_name, arena);
 	personal->envelope = keep(&job.envelope, arena);
 	personal->partition = to_bytes(settings->partition);
-	personal->declines = versions_current(node) >= FEATURE_SINGLE_STARTS && !settings->by_writer && !settings->attached;
+	personal->declines = versions_current(node) >= FEATURE_SINGLE_STARTS && !settings->by_writer &&
+	                     !settings->attached;
 	personal->confined = allocation->definition->job->is_confined;
 	personal->by_writer = allocation->definition->job->by_writer;
 	if (job_is_personal_group(allocation->job))

@@ -62,7 +62,7 @@ static void provoke(int raw, const struct flow *flow, uint8_t flags)
 	for (size_t i = 0; i < sizeof words / sizeof *words; i++)
 		sum += ntohs(words[i]);
 	sum = (sum & 0xffff) + (sum >> 16);
-	packet.tcp.th_sum = htons((uint16_t) ~(sum + (sum >> 16)));
+	packet.tcp.th_sum = htons((uint16_t)~(sum + (sum >> 16)));
 	sendto(raw, &packet, sizeof packet, MSG_DONTWAIT, (const void *)&to, sizeof to);
 }
 

@@ -37,8 +37,8 @@ static int take_partition(const struct syntax_setting *setting, struct stated *s
 	if ((is_name ? partition_check_name : partition_check_tag)(text, error) != 0)
 		return ERR_INVALID;
 	_Static_assert(PARTITION_NAME_MAX == PARTITION_TAG_MAX, "One size serves for both.");
-	snprintf(is_name ? stated->compiled->partition : stated->compiled->partition_tag, PARTITION_NAME_MAX + 1, "%.*s",
-	         SLICE_ARGS(text));
+	snprintf(is_name ? stated->compiled->partition : stated->compiled->partition_tag, PARTITION_NAME_MAX + 1,
+	         "%.*s", SLICE_ARGS(text));
 	memset(stated->text->data + setting->span.offset, ' ', setting->span.size);
 	return 0;
 }

@@ -18,10 +18,7 @@
 #include <unistd.h>
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
-#define BYTES(text)                         \
-	{                                   \
-		sizeof(text), unconst(text) \
-	}
+#define BYTES(text) {sizeof(text), unconst(text)}
 
 static void set_field(ProtobufCMessage *body, const char *name, const char *value)
 {

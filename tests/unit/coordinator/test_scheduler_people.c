@@ -141,7 +141,8 @@ static void a_quota_caps_an_owner_and_follows_its_changes(void **state)
 	add_root_node(fixture, 2);
 	add(fixture, 1, personal(fixture, "ann", 1, 100), 0, 0);
 	assert_int_equal(count_placed(fixture, 1), 2);
-	assert_string_equal(explained(fixture, 1), "quota: ann may reserve 2 CPUs at a time, and has reserved 2 CPUs.\n");
+	assert_string_equal(explained(fixture, 1),
+	                    "quota: ann may reserve 2 CPUs at a time, and has reserved 2 CPUs.\n");
 	add(fixture, 2, personal(fixture, "bob", 1, 3), 0, 0);
 	assert_int_equal(count_placed(fixture, 2), 3);
 	scheduler_released(fixture->scheduler, 1);

@@ -209,7 +209,7 @@ static bool is_denied_when_forwarded(struct world *world, uint64_t connection, C
 
 static void show_call(struct world *world, Clusterd__Wire__CreateLink *body)
 {
-	body->signal = (char *)(uintptr_t) "go";
+	body->signal = (char *)(uintptr_t)"go";
 	body->worker = 1;
 	body->receipt = content_receipt(slice_of(world->fixture.node->identity.cluster_id), (uint64_t[]){1, 0, 0, 0},
 	                                4);
@@ -335,9 +335,9 @@ static void every_request_with_a_scoped_work_token(void **state)
 	offer.processes = (Clusterd__Wire__OfferedProcess *[]){&process};
 	offer.n_processes = 1;
 	offer.worker = 5;
-	process.name = (char *)(uintptr_t) "Other";
+	process.name = (char *)(uintptr_t)"Other";
 	assert_int_equal(node_worker_offer(world->fixture.node, SCOPED, &offer, NULL), ERR_DENIED);
-	process.name = (char *)(uintptr_t) "Mine";
+	process.name = (char *)(uintptr_t)"Mine";
 	assert_int_equal(node_worker_offer(world->fixture.node, LOCAL, &offer, NULL), 0);
 	assert_int_equal(node_worker_offer(world->fixture.node, SCOPED, &offer, NULL), ERR_DENIED);
 	offer.worker = 6;
@@ -370,7 +370,7 @@ static void every_request_with_each_kind_of_link(void **state)
 				continue;
 			Clusterd__Wire__Request *request = request_within_scope(*state, number);
 			if (number == BODY(START))
-				request->start->key = request->start->queue = (char *)(uintptr_t) "";
+				request->start->key = request->start->queue = (char *)(uintptr_t)"";
 			if (link_is_denied(*state, &own, request) == is_listed(allowed[kind], type->name))
 				fail_msg("%s is wrong for a %s link", type->name, link_kind_name(kind));
 			if (number != BODY(CHECK_LINK) && number != BODY(QUERY))
@@ -556,17 +556,17 @@ static void some_requests_need_less(void **state)
 	Clusterd__Wire__Request *call = request_of(world, BODY(CALL_SERVICE));
 	Clusterd__Wire__Request *inspect = request_of(world, BODY(INSPECT));
 	Clusterd__Wire__InspectProcess process = CLUSTERD__WIRE__INSPECT_PROCESS__INIT;
-	call->call_service->service = (char *)(uintptr_t) "clusterd";
-	call->call_service->method = (char *)(uintptr_t) "stats";
+	call->call_service->service = (char *)(uintptr_t)"clusterd";
+	call->call_service->method = (char *)(uintptr_t)"stats";
 	assert_int_not_equal(ask(world, READ, call), ERR_DENIED);
-	call->call_service->method = (char *)(uintptr_t) "load";
+	call->call_service->method = (char *)(uintptr_t)"load";
 	assert_int_equal(ask(world, WRITE, call), ERR_DENIED);
 	inspect->inspect->what_case = CLUSTERD__WIRE__INSPECT__WHAT_PROCESS;
 	inspect->inspect->process = &process;
 	assert_int_equal(ask(world, WORK, inspect), ERR_DENIED);
 	process.files = true;
 	assert_int_equal(ask(world, WORK, inspect), 0); /* without a name, it asks for value_max */
-	process.name = (char *)(uintptr_t) "Missing";
+	process.name = (char *)(uintptr_t)"Missing";
 	assert_int_equal(ask(world, WORK, inspect), ERR_NOT_FOUND);
 }
 
@@ -613,7 +613,7 @@ static void a_session_belongs_to_its_token(void **state)
 	assert_int_equal(ask(world, TASK, close), ERR_DENIED);
 	assert_int_equal(ask(world, WRITE, close), 0);
 	close->session = node_fixture_open_session(&world->fixture, READ);
-	close->idempotency_key = (char *)(uintptr_t) "that a writer will use";
+	close->idempotency_key = (char *)(uintptr_t)"that a writer will use";
 	assert_int_equal(ask(world, READ, close), ERR_DENIED);
 }
 
@@ -723,7 +723,7 @@ static void invalid_tokens_are_refused(void **state)
 		Clusterd__Wire__Request *request = request_of(world, BODY(CREATE_TOKEN));
 		snprintf(name, sizeof name, "t%014d", i);
 		request->create_token->name = name;
-		request->create_token->role = (char *)(uintptr_t) "read";
+		request->create_token->role = (char *)(uintptr_t)"read";
 		request->create_token->ttl_ms = 30000;
 		request->create_token->identity = (ProtobufCBinaryData){TOKEN_IDENTITY_SIZE, (uint8_t *)name};
 		request->create_token->key = (ProtobufCBinaryData){TOKEN_KEY_SIZE, (uint8_t[TOKEN_KEY_SIZE]){0}};

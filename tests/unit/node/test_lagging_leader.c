@@ -48,7 +48,7 @@ static void ask_signal(struct world *world, uint64_t instance)
 	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__Signal body = CLUSTERD__WIRE__SIGNAL__INIT;
 	body.instance = instance;
-	body.name = (char *)(uintptr_t) "go";
+	body.name = (char *)(uintptr_t)"go";
 	request.session = world->session;
 	request.sequence = world->sequence++;
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_SIGNAL;

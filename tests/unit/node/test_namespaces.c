@@ -132,7 +132,7 @@ static void check_fields(const Clusterd__Wire__Request *request, ProtobufCMessag
 		} else if (has_word(usual, field->name) && !has_word(others, name) &&
 		           field->label != PROTOBUF_C_LABEL_REPEATED && field->type != PROTOBUF_C_TYPE_BOOL) {
 			uint64_t before = *(uint64_t *)place;
-			*(uint64_t *)place = is_text ? (uintptr_t) "marked" : 77;
+			*(uint64_t *)place = is_text ? (uintptr_t)"marked" : 77;
 			named_fields_visit(request, note_visit, &visited);
 			*(uint64_t *)place = before;
 			if (!visited)

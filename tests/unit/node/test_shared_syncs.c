@@ -82,7 +82,7 @@ static void result_that_arrives_during_a_slow_start_waits_for_the_next(void **st
 	Clusterd__Wire__Start body = CLUSTERD__WIRE__START__INIT;
 	node_fixture_offer(fixture, WORKER, "Add", 8);
 	start(world, "Add");
-	body.process = (char *)(uintptr_t) "Add";
+	body.process = (char *)(uintptr_t)"Add";
 	request.session = world->session;
 	request.sequence = ++world->sequence;
 	request.body_case = CLUSTERD__WIRE__REQUEST__BODY_START;

@@ -71,8 +71,8 @@ static void far_node_reports_run(struct world *world, Clusterd__Wire__Run *run)
 	places.term = world->fixture.term;
 	places.survey = site_of(world->fixture.node, FAR)->survey;
 	places.answer = true;
-	places.node = (char *)(uintptr_t) "far";
-	places.tags = (char *)(uintptr_t) "{\"far\":\"\"}";
+	places.node = (char *)(uintptr_t)"far";
+	places.tags = (char *)(uintptr_t)"{\"far\":\"\"}";
 	places.exec_slots = 1;
 	places.runs = &run;
 	places.n_runs = run != NULL;
@@ -200,8 +200,8 @@ static void start_function(struct world *world)
 	Clusterd__Wire__Offer offer = CLUSTERD__WIRE__OFFER__INIT;
 	node_propose(world->fixture.node, &declare, true);
 	node_fixture_settle(&world->fixture);
-	process.name = (char *)(uintptr_t) "Main";
-	process.signature = (char *)(uintptr_t) "{\"workflow\":true}";
+	process.name = (char *)(uintptr_t)"Main";
+	process.signature = (char *)(uintptr_t)"{\"workflow\":true}";
 	offer.processes = processes;
 	offer.n_processes = offer.credit = 1;
 	assert_int_equal(node_worker_offer(world->fixture.node, WORKER, &offer, NULL), 0);

@@ -123,7 +123,8 @@ static const struct command_line commands[] = {
 		.flags =
 			{
 				{"--to", NULL, "OTHER", "the node that gets the data (default: any that can take it)"},
-				{"--deadline", NULL, "D", "how long tasks and steps may continue (default as for `node drain`)"},
+				{"--deadline", NULL, "D",
+                                 "how long tasks and steps may continue (default as for `node drain`)"},
 			},
 		.run = run_node_retire,
 	},

@@ -1,10 +1,7 @@
 /* The commands listed under "Extensions and RPC". */
 #include "command.h"
 
-#define NODE_FLAG                                                                      \
-	{                                                                              \
-		"--node", NULL, "NAME", "the node to ask (default: the connected one)" \
-	}
+#define NODE_FLAG {"--node", NULL, "NAME", "the node to ask (default: the connected one)"}
 
 static const struct command_line commands[] = {
 	{

@@ -5,7 +5,8 @@ static const struct command_line commands[] = {
 	{
 		.words = "partition set",
 		.usage = "NAME",
-		.summary = "create or change a partition for people's jobs; the value `unset` removes a default or ceiling",
+		.summary = "create or change a partition for people's jobs; the value `unset` removes a default or "
+                           "ceiling",
 		.example = "clusterctl partition set short --default --default-time 1h --max-time 1d",
 		.values_min = 1,
 		.values_max = 1,
@@ -14,9 +15,11 @@ static const struct command_line commands[] = {
 				{"--on", NULL, "TAG", "only the nodes with this tag, such as kind=cpu"},
 				{"--default", NULL, NULL, "take the jobs that name no partition"},
 				{"--no-default", NULL, NULL, "no longer take them"},
-				{"--default-time", NULL, "D", "the time limit of a job that has none (default: the ceiling)"},
+				{"--default-time", NULL, "D",
+                                 "the time limit of a job that has none (default: the ceiling)"},
 				{"--max-time", NULL, "D", "refuse a longer time limit"},
-				{"--memory-per-cpu", NULL, "SIZE", "the memory for each CPU of a job that asks for none"},
+				{"--memory-per-cpu", NULL, "SIZE",
+                                 "the memory for each CPU of a job that asks for none"},
 				{"--max-memory", NULL, "SIZE", "refuse more memory for one task"},
 			},
 		.run = run_partition_set,

@@ -12,9 +12,10 @@
 /* These commands use keys, secrets and jobs of the cluster itself, or need the stored names of all work. */
 static bool is_for_whole_cluster(const struct command_line *command)
 {
-	static const char *const nouns[] = {
-		"backup",   "ingress", "notices", "heartbeat", "registry",       "node",   "member", "machine",
-		"snapshot", "store",   "recover", "host-path", "cluster-secret", "copies", "doctor", "slurm", "partition", "quota"};
+	static const char *const nouns[] = {"backup",  "ingress",   "notices",        "heartbeat", "registry",
+	                                    "node",    "member",    "machine",        "snapshot",  "store",
+	                                    "recover", "host-path", "cluster-secret", "copies",    "doctor",
+	                                    "slurm",   "partition", "quota"};
 	struct slice first = {command->words, strcspn(command->words, " ")};
 	for (size_t i = 0; i < sizeof nouns / sizeof *nouns; i++) {
 		if (slice_is(first, nouns[i]))

@@ -66,7 +66,8 @@ static void warn_of_gaps(struct context *context, const char *name)
 	if (try_row(context, SQL(PARTITION_GAPS, name), &row) != 0)
 		return;
 	if (cell_number(row, 0) != 0)
-		print_error("warning: no node has the tag %s, so the jobs of %s will wait", cell_text(context, row, 2), name);
+		print_error("warning: no node has the tag %s, so the jobs of %s will wait", cell_text(context, row, 2),
+		            name);
 	if (cell_number(row, 1) != 0)
 		print_error("warning: no partition is the default, so a job that names none is refused; see --default");
 }
@@ -104,7 +105,8 @@ int run_partition_list(struct context *context, const struct arguments *argument
 
 int run_partition_delete(struct context *context, const struct arguments *arguments)
 {
-	int code = ask(context, REQUEST(set_partition, SetPartition, .name = unconst(arguments->values[0]), .remove = true),
+	int code = ask(context,
+	               REQUEST(set_partition, SetPartition, .name = unconst(arguments->values[0]), .remove = true),
 	               NULL);
 	if (code == 0)
 		warn_of_gaps(context, "");

@@ -64,10 +64,7 @@ int compose_read_seconds(const struct compose *compose, const char *option, msec
 /* Tells of a difference from Docker, unless the file has chosen. */
 void compose_note(const struct compose *compose, const char *difference);
 int compose_stop_job(struct compose *compose, const char *id);
-#define COMPOSE_WAITING(compose)                                                   \
-	{                                                                          \
-		.context = (compose)->context, .interval = 50, .interval_max = 500 \
-	}
+#define COMPOSE_WAITING(compose) {.context = (compose)->context, .interval = 50, .interval_max = 500}
 /* wait_more, which also obeys --wait-timeout. */
 int compose_pause(struct compose *compose, struct waiting *waiting);
 

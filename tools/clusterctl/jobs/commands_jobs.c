@@ -34,7 +34,8 @@ static const struct command_line commands[] = {
 				{"--workers", NULL, "N", "number of threads for each task, passed as CLUSTERD_WORKERS"},
 				{"--group", NULL, "POLICY",
                                  "run the tasks as a task group; when one exits, stop or restart all of them"},
-				{"--cpu", NULL, "CORES", "CPUs to reserve for each task, such as 4 or 0.5 (default for an array: 1)"},
+				{"--cpu", NULL, "CORES",
+                                 "CPUs to reserve for each task, such as 4 or 0.5 (default for an array: 1)"},
 				{"--memory", NULL, "SIZE", "memory to reserve for each task, which is also its limit"},
 				{"--gpus", NULL, "N", "GPUs to reserve for each task"},
 				{"--priority", NULL, "N", "priority of the job, from 1 to 100 (default 50)"},
@@ -342,8 +343,8 @@ static const struct command_line commands[] = {
 		.values_max = 1,
 		.flags =
 			{
-				{"--from", NULL,
-                                 "TIME", "the start of the period: a time in UTC, or an age such as 7d"},
+				{"--from", NULL, "TIME",
+                                 "the start of the period: a time in UTC, or an age such as 7d"},
 				{"--to", NULL, "TIME", "its end, which is included"},
 				{"--cancel", NULL, NULL, "skip the times of the backfill that have not started"},
 			},
@@ -428,8 +429,8 @@ static const struct command_line commands[] = {
 		.values_max = -1,
 		.flags =
 			{
-				{"--project", "-p",
-                                 "NAME", "the jobs of this Compose or applied project: all, or those that are named"},
+				{"--project", "-p", "NAME",
+                                 "the jobs of this Compose or applied project: all, or those that are named"},
 				LOG_FLAGS,
 			},
 		.run = run_logs,

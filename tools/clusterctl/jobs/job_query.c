@@ -36,7 +36,8 @@ static int look_up_name(struct context *context, const char *name, struct job_re
 	if (caller.person != NULL)
 		code = ask_row(context, SQL(JOB_OF_OWN_NAME, name, "", caller.person), &row);
 	else
-		code = ask_row(context, SQL(JOB_OF_OWN_NAME_AND_RIVAL, name, caller.token, own_user_name(context)), &row);
+		code = ask_row(context, SQL(JOB_OF_OWN_NAME_AND_RIVAL, name, caller.token, own_user_name(context)),
+		               &row);
 	if (cell_number(row, 3) != 0)
 		return FAIL_WITH(EXIT_FAILED, RIVAL_FORMAT, cell_number(row, 0), name, cell_number(row, 3),
 		                 cell_text(context, row, 4));

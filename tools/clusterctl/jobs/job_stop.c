@@ -77,7 +77,7 @@ struct matches {
 	struct match {
 		uint64_t id;
 		bool pending;
-	} * all;
+	} *all;
 	size_t count, capacity;
 };
 

@@ -35,7 +35,8 @@ const struct slurm_command slurm_commands[] = {
 	{"scancel", SCANCEL, "[OPTION…] [ID…]", run_scancel},
 	{"sinfo", SINFO, "[OPTION…]", run_sinfo},
 	{"scontrol", SCONTROL,
-         "show job|node|partition|config|hostnames [NAME] | hold|uhold|release|requeue ID… | update JobId=ID NAME=VALUE…",
+         "show job|node|partition|config|hostnames [NAME] | hold|uhold|release|requeue ID… | update JobId=ID "
+         "NAME=VALUE…",
          run_scontrol},
 	{"sacctmgr", SACCTMGR, "list …", run_accounts},
 	{"sshare", SSHARE, "[OPTION…]", run_accounts},

@@ -73,8 +73,8 @@ static bool read_job(struct context *context, struct slice row, struct slurm_job
 		.user = user,
 		.name = json_keep(&slurm_arena, cells[2]),
 		.partition = settings->partition.size != 0 ? arena_string(&slurm_arena, settings->partition)
-		             : has_tag                     ? arena_string(&slurm_arena, settings->on[0].text)
-		                                           : DEFAULT_PARTITION,
+	                     : has_tag                     ? arena_string(&slurm_arena, settings->on[0].text)
+	                                                   : DEFAULT_PARTITION,
 		.settings = settings,
 		.is_array = settings->indexes.tasks != 0 || (settings->count > 1 && !settings->group),
 		.has_begun = json_is(cells[4], "running"),

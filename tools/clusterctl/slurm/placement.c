@@ -169,7 +169,8 @@ static int choose_partition(struct slurm_request *request, const struct wishes *
 		return slurm_error(SUBMISSION_FAILED "Invalid partition name specified");
 	}
 	for (size_t i = 0; i < 2 * names.count; i++) {
-		request->partition = slurm_partition_named(&wishes->partitions, wishes->nodes, names.all[i % names.count]);
+		request->partition = slurm_partition_named(&wishes->partitions, wishes->nodes,
+		                                           names.all[i % names.count]);
 		*ret_smallest = spread(request, wishes);
 		if (*ret_smallest != NULL && is_within_ceilings(request))
 			return 0;
@@ -179,8 +180,9 @@ static int choose_partition(struct slurm_request *request, const struct wishes *
 			               : slurm_error("the job exceeds a ceiling; see scontrol show partition %s",
 			                             request->partition->name);
 	}
-	slurm_error("too few suitable nodes have that many CPUs, GPUs or so much memory; see sinfo -N -o \"%%N %%P %%c %%m "
-	            "%%G\"");
+	slurm_error(
+		"too few suitable nodes have that many CPUs, GPUs or so much memory; see sinfo -N -o \"%%N %%P %%c %%m "
+		"%%G\"");
 	return slurm_error(SUBMISSION_FAILED "Requested node configuration is not available");
 }
 

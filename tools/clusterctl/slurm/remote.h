@@ -33,7 +33,7 @@ struct remote_server {
 		pid_t pid;   /* This is 0 until the step has started. */
 		int pending; /* This is the last signal for it, or 0. */
 		struct remote_step *next;
-	} * steps;
+	} *steps;
 };
 
 /* The runner calls these. It gets SIGIO when there is something to serve. The first returns false with errno set. */

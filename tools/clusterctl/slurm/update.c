@@ -26,11 +26,13 @@ static int read_field(const char *word, const char *values[FIELDS])
 	while (field < FIELDS && strcasecmp(name, field_names[field]) != 0)
 		field++;
 	if (strcasecmp(name, "NodeName") == 0 || strcasecmp(name, "PartitionName") == 0)
-		return slurm_error("only jobs can be updated; use `clusterctl node drain` or `clusterctl partition set`");
+		return slurm_error(
+			"only jobs can be updated; use `clusterctl node drain` or `clusterctl partition set`");
 	if (field == FIELDS || equals == NULL || equals[1] == '\0' || equals > word + size + 1)
-		return slurm_error("Update of this parameter is not supported: %s; there are TimeLimit, Partition, NumCPUs, "
-		                   "MinCPUsNode, MinMemoryNode, MinMemoryCPU and Gres",
-		                   word);
+		return slurm_error(
+			"Update of this parameter is not supported: %s; there are TimeLimit, Partition, NumCPUs, "
+			"MinCPUsNode, MinMemoryNode, MinMemoryCPU and Gres",
+			word);
 	if (values[field] != NULL)
 		return slurm_error("%s is given twice", field_names[field]);
 	values[field] = slurm_text("%.*s%s", (int)(equals - word - (ptrdiff_t)size), word + size, equals + 1);

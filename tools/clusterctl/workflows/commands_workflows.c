@@ -2,18 +2,11 @@
 #include "command.h"
 #include "pack/exclude_flag.h"
 
-#define PRIORITY_FLAG                                                                                             \
-	{                                                                                                         \
-		"--priority", NULL, "N", "from -1000 to 1000; steps of a higher priority start first (default 0)" \
-	}
-#define ARGS_FLAG                                                                                                     \
-	{                                                                                                             \
-		"--args", NULL, "FILE", "read the arguments as a JSON object from FILE, or from standard input for -" \
-	}
-#define FORMAT_FLAG                                                                                   \
-	{                                                                                             \
-		"--format", NULL, "FORMAT", "table, json, csv, or html for a self-contained timeline" \
-	}
+#define PRIORITY_FLAG \
+	{"--priority", NULL, "N", "from -1000 to 1000; steps of a higher priority start first (default 0)"}
+#define ARGS_FLAG \
+	{"--args", NULL, "FILE", "read the arguments as a JSON object from FILE, or from standard input for -"}
+#define FORMAT_FLAG {"--format", NULL, "FORMAT", "table, json, csv, or html for a self-contained timeline"}
 /* clang-format off */
 #define NAMED_ARGUMENT_FLAGS \
 	{"--set", NULL, "NAME=VALUE", "give one argument by name, also in place of one in --args; may be repeated"}, \

@@ -101,7 +101,8 @@ int catalog_step_policy_read(struct catalog *catalog, uint64_t job, struct step_
 		                                   .timeout = sqlite3_column_int64(statement, 3)};
 		snprintf(partition->name, sizeof partition->name, "%s", column_text(statement, 0).data);
 		snprintf(partition->tag, sizeof partition->tag, "%s", column_text(statement, 1).data);
-		snprintf(ret_policy->refusal.text, sizeof ret_policy->refusal.text, "%s", column_text(statement, 4).data);
+		snprintf(ret_policy->refusal.text, sizeof ret_policy->refusal.text, "%s",
+		         column_text(statement, 4).data);
 	}
 	return result != 0 ? result : found != 0 ? 0 : ERR_CORRUPT;
 }
@@ -125,7 +126,8 @@ int catalog_account_read(struct catalog *catalog, struct slice user, struct cata
 	int result = STATEMENT_BIND(catalog, STATEMENT_ACCOUNT_READ, &statement, sql_name(user));
 	*ret_account = (struct catalog_account){0};
 	while (statement_next(catalog, statement, &result))
-		*ret_account = (struct catalog_account){(uint32_t)column_number(statement, 0), column_number(statement, 1)};
+		*ret_account = (struct catalog_account){(uint32_t)column_number(statement, 0),
+		                                        column_number(statement, 1)};
 	return result;
 }
 

@@ -30,13 +30,15 @@ int account_admit_token(struct machine *machine, const Log__Token *token, struct
 	if (known.uid != 0)
 		code = find_remaining(machine, user, &what);
 	if (what.size != 0)
-		*ret_answer = answer_error(ERR_CONFLICT,
-		                           "%.*s now has the uid %u, but the earlier account of that name, with the uid %u, "
-		                           "still has %s; remove what that account has left first",
-		                           SLICE_ARGS(user), token->uid, known.uid, buffer_string(&what));
+		*ret_answer = answer_error(
+			ERR_CONFLICT,
+			"%.*s now has the uid %u, but the earlier account of that name, with the uid %u, "
+			"still has %s; remove what that account has left first",
+			SLICE_ARGS(user), token->uid, known.uid, buffer_string(&what));
 	else if (code == 0)
-		code = catalog_account_put(machine->catalog, user,
-		                           (struct catalog_account){token->uid, known.uid != 0 ? machine->next_job : 0});
+		code = catalog_account_put(
+			machine->catalog, user,
+			(struct catalog_account){token->uid, known.uid != 0 ? machine->next_job : 0});
 	buffer_finish(&what);
 	return code;
 }

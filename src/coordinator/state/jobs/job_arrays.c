@@ -168,5 +168,7 @@ int job_pause_batch(struct machine *machine, struct job *job, bool paused)
 	if (!job->schedule.paused)
 		return catalog_schedule_delete(machine->catalog, job->id);
 	return catalog_schedule_put(machine->catalog,
-		&(struct catalog_schedule){.job = job->id, .paused = true, .held_by_admin = job->schedule.held_by_admin});
+	                            &(struct catalog_schedule){.job = job->id,
+	                                                       .paused = true,
+	                                                       .held_by_admin = job->schedule.held_by_admin});
 }

@@ -260,7 +260,8 @@ static int retry(struct machine *machine, const Log__JobControl *control, const 
 	struct buffer changes = BUFFER_EMPTY;
 	struct job *job = NULL;
 	struct catalog_account account = {0};
-	int code = personal != NULL ? catalog_account_read(machine->catalog, buffer_slice(&personal->owner), &account) : 0;
+	int code = personal != NULL ? catalog_account_read(machine->catalog, buffer_slice(&personal->owner), &account)
+	                            : 0;
 	if (last->id < account.first_job)
 		error_set(refusal, ERR_DENIED, "job %" PRIu64 " belongs to an earlier account of its owner's name",
 		          last->id);

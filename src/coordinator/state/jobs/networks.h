@@ -8,10 +8,7 @@
 #include "coordinator/state/jobs/jobs.h"
 
 #define NETWORK_RANGE_SETTING "network_range"
-#define NETWORK_RANGE_DEFAULT           \
-	{                               \
-		IPV4(10, 213, 0, 0), 16 \
-	}
+#define NETWORK_RANGE_DEFAULT {IPV4(10, 213, 0, 0), 16}
 #define NETWORK_PREFIX_MIN 16
 #define NETWORK_PREFIX_MAX 28
 

@@ -119,7 +119,8 @@ int personal_job_create(struct machine *machine, const struct personal_job *pers
 	if (code != 0 || definition == NULL)
 		return code;
 	code = job_create(machine, definition,
-	                  &(struct job_origin){.personal = personal, .is_retry = personal->envelope.size == 0}, ret_job);
+	                  &(struct job_origin){.personal = personal, .is_retry = personal->envelope.size == 0},
+	                  ret_job);
 	return code != 0 ? code
 	                 : catalog_personal_input_use(machine->catalog, personal->input_name, (*ret_job)->id,
 	                                              personal->envelope);

@@ -24,7 +24,8 @@ struct demand {
 
 /* Chooses the partition, fills in its defaults, and checks its ceilings and the owner's quota. `ret_partition` gets an
  * empty name if the job needs none, or stays in the one that it has. */
-int policy_apply(struct catalog *catalog, struct demand *demand, struct partition *ret_partition, struct error *refusal);
+int policy_apply(struct catalog *catalog, struct demand *demand, struct partition *ret_partition,
+                 struct error *refusal);
 /* Does the same for a personal job, and appends its resulting settings. `change` gives only `before` and `exceeds_ceilings`. */
 int policy_settle_job(const struct machine *machine, const struct personal_job *job, struct demand change,
                       struct buffer *out, struct error *refusal);

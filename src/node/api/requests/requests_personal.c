@@ -103,7 +103,8 @@ void request_submit_job(const struct request *request)
 	                           .label = slice_of(body->label),
 	                           .settings = slice_of(body->settings),
 	                           .input_name = slice_of(input_name)};
-	if (settle(request->node, &job, &settings, &error) != 0 || check_job(request->node, &job, &warnings, &error) != 0 ||
+	if (settle(request->node, &job, &settings, &error) != 0 ||
+	    check_job(request->node, &job, &warnings, &error) != 0 ||
 	    seal_again(request, job.input_name, &envelope, &error) != 0) {
 		request_refuse(request, error.code, "%s", error.text);
 	} else {
@@ -132,7 +133,8 @@ bool request_admits_update(const struct request *request, const struct job *job,
 		error_set(&misfit, ERR_LIMIT, "the new settings can have at most %u bytes", PERSONAL_SETTINGS_MAX);
 	else if (job != NULL && job->live == 0 &&
 	         personal_job_plan_update(node->machine, job, control, &text, &personal, &refusal) == 0 &&
-	         refusal.code == 0 && personal_definition_compile(versions_current(node), &personal, &compiled, &refusal) == 0) {
+	         refusal.code == 0 &&
+	         personal_definition_compile(versions_current(node), &personal, &compiled, &refusal) == 0) {
 		plan_refuse_misfit(node, compiled.definition.job, &misfit);
 		personal_definition_finish(&compiled);
 	}

@@ -24,16 +24,18 @@ void request_set_partition(const struct request *request)
 	Log__Entry command = ENTRY_SET_PARTITION(.name = bytes_of(body->name), .remove = body->remove,
 	                                         .tag = bytes_of(body->tag), .is_default = body->is_default,
 	                                         .default_time_ms = body->default_time_ms,
-	                                         .max_time_ms = body->max_time_ms, .memory_per_cpu = body->memory_per_cpu,
+	                                         .max_time_ms = body->max_time_ms,
+	                                         .memory_per_cpu = body->memory_per_cpu,
 	                                         .max_memory = body->max_memory);
 	if (partition_check_name(slice_of(body->name), &error) != 0 ||
 	    (body->tag[0] != '\0' && partition_check_tag(slice_of(body->tag), &error) != 0))
 		request_refuse(request, error.code, "%s", error.text);
 	else if (!body->remove && (!is_within(body->default_time_ms, 1, DEADLINE_MAX_MS) ||
-	                           !is_within(body->max_time_ms, 1, DEADLINE_MAX_MS) || !is_size(body->memory_per_cpu) ||
-	                           !is_size(body->max_memory)))
-		request_refuse(request, ERR_INVALID,
-		               "the times of a partition must be from 1ms to 100 years, and its sizes from 1M to 1024T");
+	                           !is_within(body->max_time_ms, 1, DEADLINE_MAX_MS) ||
+	                           !is_size(body->memory_per_cpu) || !is_size(body->max_memory)))
+		request_refuse(
+			request, ERR_INVALID,
+			"the times of a partition must be from 1ms to 100 years, and its sizes from 1M to 1024T");
 	else
 		request_propose(request, &command);
 }

@@ -42,7 +42,7 @@ bool request_seal_project(const struct request *request)
 		struct slice kept = keep(&arena, &envelope);
 		secret->value = (ProtobufCBinaryData){kept.size, (uint8_t *)(uintptr_t)kept.data};
 	}
-	message.idempotency_key = message.fingerprint = (char *)(uintptr_t) ""; /* as for put_secret */
+	message.idempotency_key = message.fingerprint = (char *)(uintptr_t)""; /* as for put_secret */
 	message.apply_project = &body;
 	sealed.message = &message;
 	if (valid)

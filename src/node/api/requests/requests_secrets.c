@@ -54,7 +54,7 @@ bool request_seal_secret(const struct request *request)
 		return true;
 	/* The fingerprint of an idempotency key is a hash of the value, and would be stored. A repeated put is harmless. */
 	Clusterd__Wire__Request message = *request->message;
-	message.idempotency_key = message.fingerprint = (char *)(uintptr_t) "";
+	message.idempotency_key = message.fingerprint = (char *)(uintptr_t)"";
 	struct request sealed = *request;
 	sealed.message = &message;
 	sealed.payload = buffer_slice(&envelope);
