@@ -1,4 +1,6 @@
-/* What scheduler_people.c offers to the other parts of the scheduler. Only scheduler_parts.h includes it. */
+/* What scheduler_people.c offers to the other parts of the scheduler. Include scheduler_parts.h to get it. */
+#include "coordinator/scheduler/scheduler_parts.h" /* It includes this header where it needs it. */
+
 #ifndef CLUSTERD_COORDINATOR_SCHEDULER_PEOPLE_H
 #define CLUSTERD_COORDINATOR_SCHEDULER_PEOPLE_H
 

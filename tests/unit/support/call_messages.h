@@ -9,6 +9,12 @@
 
 #include <stdio.h>
 
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
 /* The next frame of the type that was sent to the member, unpacked into `arena`; fails when there is none. */
 static inline const ProtobufCMessage *expect_frame(struct node_fixture *fixture, uint64_t member, int type,
                                                    struct arena *arena, char *ret_payload, size_t size)

@@ -36,7 +36,7 @@ static inline int processes_with(const char *file_name, const char *text)
 	int count = 0;
 	DIR *directory = opendir("/proc");
 	assert_non_null(directory);
-	while ((entry = readdir(directory)) != NULL) {
+	while (directory != NULL && (entry = readdir(directory)) != NULL) {
 		snprintf(path, sizeof path, "/proc/%s/%s", entry->d_name, file_name);
 		int file = entry->d_name[0] >= '1' && entry->d_name[0] <= '9' ? open(path, O_RDONLY) : -1;
 		if (file < 0)
