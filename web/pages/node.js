@@ -27,7 +27,11 @@ function askToDrain(view, { name, volumes }) {
         ui.notice("waiting", "Tasks with a volume here stay stopped until you move it, or cancel the drain"),
         volumes.map(moveCommand),
       ],
-      field("Deadline", deadline, "The tasks that remain after this time are stopped. Steps may always finish. Without a deadline, so may personal jobs."),
+      field(
+        "Deadline",
+        deadline,
+        "The tasks that remain after this time are stopped. Steps may always finish. Without a deadline, so may personal jobs.",
+      ),
     ],
     label: "Drain",
     danger: true,
