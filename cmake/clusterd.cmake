@@ -7,6 +7,12 @@ if(NOT (CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_C_COMPILER_VERSION VERSION_
 endif()
 set(CMAKE_C_STANDARD 23)
 
+# This command makes one object of several.
+set(CLUSTERD_MERGE_OBJECTS ${CMAKE_C_COMPILER} -r -nostdlib -fno-lto)
+if(CMAKE_C_COMPILER_TARGET)
+  list(APPEND CLUSTERD_MERGE_OBJECTS --target=${CMAKE_C_COMPILER_TARGET})
+endif()
+
 find_package(PkgConfig REQUIRED)
 
 # clusterd_dependency(NAME MODULE…) defines PkgConfig::NAME. A self-contained program names the libraries with -l, so that the

@@ -4,7 +4,7 @@
 # Extensions and the daemon use some of the same names, so the store becomes one object with a single global symbol.
 set(store ${CMAKE_BINARY_DIR}/self-contained-store.o)
 add_custom_command(OUTPUT ${store}
-  COMMAND ${CMAKE_C_COMPILER} -r -nostdlib -fno-lto -o ${store} $<TARGET_OBJECTS:extension_store>
+  COMMAND ${CLUSTERD_MERGE_OBJECTS} -o ${store} $<TARGET_OBJECTS:extension_store>
   COMMAND ${CMAKE_OBJCOPY} --redefine-sym clusterd_extension_info=linked_store_info --keep-global-symbol=linked_store_info ${store}
   DEPENDS extension_store $<TARGET_OBJECTS:extension_store> VERBATIM COMMAND_EXPAND_LISTS)
 
