@@ -139,6 +139,7 @@ def pack_npm(release: Release) -> None:
         "clusterd-server",
         {"LICENSE": release.files["LICENSE"], **{f"bin/{program}": launcher for program in PROGRAMS}},
         license="Apache-2.0",
+        engines={"node": ">=26"},
         bin={program: f"bin/{program}" for program in PROGRAMS},
         optionalDependencies={f"clusterd-server-linux-{cpu}": release.version for cpu in NPM_CPU.values()},
     )

@@ -26,6 +26,9 @@ jobs:
           persist-credentials: false
       - name: Compare the tag with the version
         run: grep -F "project(clusterd VERSION ${GITHUB_REF_NAME#v} " CMakeLists.txt
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
       - run: tools/release
       - uses: actions/upload-artifact@v4
         with:
@@ -68,7 +71,7 @@ jobs:
           path: dist
       - uses: actions/setup-node@v4
         with:
-          node-version: 24 # trusted publishing needs npm 11.5.1
+          node-version: 26
           check-latest: true
       - run: tools/publish-npm dist "${GITHUB_REF_NAME#v}"
 

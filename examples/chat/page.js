@@ -1,6 +1,6 @@
 // The page of the chat agent. It has no token: it reads the stream "chat" through a link, and finds in that stream the links
 // that stop the agent and approve its request. It keeps the chunks that it has, and resumes after the last on a reload.
-/* global document, EventSource, sessionStorage, window */
+/* global document, EventSource, window */
 const element = (id) => document.getElementById(id);
 
 let chat = JSON.parse(sessionStorage.getItem("chat")) ?? { link: "", chunks: [], status: "" };

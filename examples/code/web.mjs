@@ -11,9 +11,8 @@ import express from "express";
 const client = new Client();
 const app = express().use(express.json());
 
-// Passes the key of the order's instance to a handler, and its errors to Express.
-const forOrder = (handler) => (request, response, next) =>
-  handler({ key: `order-${request.params.id}` }, request, response).catch(next);
+// Passes the key of the order's instance to a handler.
+const forOrder = (handler) => (request, response) => handler({ key: `order-${request.params.id}` }, request, response);
 
 app.put(
   "/orders/:id",
@@ -56,6 +55,7 @@ app.use((error, _, response, next) => {
   else next(error);
 });
 
-const server = app.listen(Number(process.env.PORT ?? 3000), "127.0.0.1", () => {
+const server = app.listen(Number(process.env.PORT ?? 3000), "127.0.0.1", (error) => {
+  if (error) throw error;
   console.log(`http://127.0.0.1:${server.address().port}`);
 });

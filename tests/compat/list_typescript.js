@@ -5,7 +5,8 @@ import ts from "typescript";
 const entries = Object.entries({ "": "index.ts", "testing.": "testing/index.ts" })
   .map(([prefix, file]) => [prefix, `${process.argv[2]}/${file}`])
   .filter(([, path]) => ts.sys.fileExists(path));
-const options = { target: ts.ScriptTarget.ES2022, module: ts.ModuleKind.NodeNext, lib: ["lib.es5.d.ts"], types: [] };
+// Without strict null checks, an optional method has the signatures of a method.
+const options = { strict: false, module: ts.ModuleKind.NodeNext, lib: ["lib.es5.d.ts"], types: [] };
 const program = ts.createProgram(
   entries.map(([, path]) => path),
   options,

@@ -50,7 +50,7 @@ class StandardTools(NodeTest):
         for command in (
             "npm ci --ignore-scripts --no-audit --no-fund --no-update-notifier",
             "node_modules/.bin/openapi-typescript openapi.json --output api.ts",
-            "node_modules/.bin/tsc --strict --skipLibCheck --target es2022 --module nodenext main.ts",
+            "node_modules/.bin/tsc --strict --skipLibCheck --target es2024 --module nodenext main.ts",
             f"node main.js {node.line('http-endpoint')} {node.line('token')}",
         ):
             self.run_tool(*command.split(), directory=work)

@@ -33,6 +33,9 @@ set_tests_properties(sdk/generated_closures_seeds PROPERTIES ENVIRONMENT SEEDS=$
 sdk_test(waits_10000_python ${CMAKE_CURRENT_SOURCE_DIR}/one_file.sh test_waits.py)
 sdk_test(waits_10000_typescript ${CMAKE_CURRENT_SOURCE_DIR}/one_file.sh waits.test.js)
 set_tests_properties(sdk/waits_10000_python sdk/waits_10000_typescript PROPERTIES ENVIRONMENT WAITS=10000)
+# Zod 3 reads objects in another way than Zod 4, and has other codes for its refusals.
+sdk_test(check_predicts_zod3 ${CMAKE_CURRENT_SOURCE_DIR}/one_file.sh check_predicts.test.js)
+set_tests_properties(sdk/check_predicts_zod3 PROPERTIES ENVIRONMENT ZOD=zod/v3)
 sdk_test(processes_long ${CMAKE_CURRENT_SOURCE_DIR}/one_file.sh test_processes.py)
 set_tests_properties(sdk/processes_long PROPERTIES ENVIRONMENT LONG=1)
 sdk_test(encoded_values_long ${CMAKE_CURRENT_SOURCE_DIR}/encoded_values.sh)

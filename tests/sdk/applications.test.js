@@ -109,7 +109,7 @@ for (const [name, open] of Object.entries(PLACES)) {
         message: "negative",
         details: { total: 5 },
       });
-      await assert.rejects(counter.request("add", "x"), { type: "TypeError", message: /Expected number/ });
+      await assert.rejects(counter.request("add", "x"), { type: "TypeError", message: /expected number/ });
       await assert.rejects(counter.request("add", 0), { name: "RequestError", reason: "ended", type: "NoReply" });
     });
 

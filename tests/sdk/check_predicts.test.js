@@ -4,9 +4,9 @@ import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 import { Worker } from "clusterd";
 import { TestCluster, startNode } from "clusterd/testing";
-import { z } from "zod";
 import { logOf, serving, until } from "./helpers.js";
 
+const { z } = await import(process.env.ZOD ?? "zod");
 const [first, last] = (process.env.SEEDS ?? "1-100").split("-").map(Number);
 const LEAVES = [
   [z.number(), 1.5],
@@ -26,7 +26,7 @@ function generate(choose, depth) {
   return choose([
     [z.array(schema), [value]],
     [z.object({ one: schema, other: otherSchema }), { one: value, other }],
-    [z.record(schema), { key: value }],
+    [z.record(z.string(), schema), { key: value }],
   ]);
 }
 
@@ -230,7 +230,7 @@ const CHANGES = {
 const WRAPPERS = [
   [(schema) => schema, (data) => data, (value) => value],
   [(schema) => z.object({ all: z.array(schema) }), (data) => ({ all: [data] }), (value) => value.all[0]],
-  [(schema) => z.record(schema), (data) => ({ key: data }), (value) => value.key],
+  [(schema) => z.record(z.string(), schema), (data) => ({ key: data }), (value) => value.key],
 ];
 
 test("an edit gives the recorded data in its new type, or is refused", async (t) => {

@@ -190,17 +190,15 @@ test("the options of an agent limit the connections, and choose a Unix socket", 
   assert.deepEqual([unused.accepted.length, local.accepted.length], [0, 1]);
 });
 
-// Node.js has this option since 22.21 and 24.5, which tools/check runtimes covers.
-if (process.allowedNodeEnvironmentFlags.has("--use-env-proxy"))
-  test("the option proxyEnv leads through a proxy", async (t) => {
-    const [server, proxy] = [await secure(t), await plain(t)];
-    proxy.on("connect", (_, socket) => {
-      socket.write("HTTP/1.1 200 OK\r\n\r\n");
-      server.emit("connection", socket);
-    });
-    assert.equal(await clientOf(server, { tls: { ca, proxyEnv: { HTTPS_PROXY: proxy.url } } }).start("A"), 7);
-    assert.equal(proxy.accepted.length, 1);
+test("the option proxyEnv leads through a proxy", async (t) => {
+  const [server, proxy] = [await secure(t), await plain(t)];
+  proxy.on("connect", (_, socket) => {
+    socket.write("HTTP/1.1 200 OK\r\n\r\n");
+    server.emit("connection", socket);
   });
+  assert.equal(await clientOf(server, { tls: { ca, proxyEnv: { HTTPS_PROXY: proxy.url } } }).start("A"), 7);
+  assert.equal(proxy.accepted.length, 1);
+});
 
 test("a library that wraps node:http later sees the requests", async (t) => {
   const server = await plain(t);

@@ -84,7 +84,10 @@ const row = z.object({ a: z.unknown(), c: z.number().default(1) });
 const SCHEMAS = [
   z.object({ a: row.optional(), b: z.array(row), toJSON: z.unknown() }),
   z.array(z.union([row.strict(), z.object({ b: row }), z.array(row)])),
-  z.record(z.unknown().refine((value) => value?.b ?? "d" in Object(value?.a))),
+  z.record(
+    z.string(),
+    z.unknown().refine((value) => value?.b ?? "d" in Object(value?.a)),
+  ),
 ];
 
 test("a verdict is found, written and compared as in release 0.9", () => {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { BasicTracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from "@opentelemetry/sdk-trace-base";
+import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from "@opentelemetry/sdk-trace";
 import { Client, Worker } from "clusterd";
 import { startNode } from "clusterd/testing";
 import { tracing } from "clusterd/tracing";
@@ -24,7 +24,7 @@ const program = (file) => `
   import { appendFileSync } from "node:fs";
   import { context, trace } from "@opentelemetry/api";
   import { AsyncLocalStorageContextManager } from "@opentelemetry/context-async-hooks";
-  import { BasicTracerProvider, SimpleSpanProcessor } from "@opentelemetry/sdk-trace-base";
+  import { ParentBasedSampler, SimpleSpanProcessor, TraceIdRatioBasedSampler, TracerProvider } from "@opentelemetry/sdk-trace";
   import { NonRetryableError } from "clusterd";
   const exporter = {
     export(spans, done) {
@@ -33,7 +33,8 @@ const program = (file) => `
     },
   };
   context.setGlobalContextManager(new AsyncLocalStorageContextManager());
-  trace.setGlobalTracerProvider(new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }));
+  const sampler = new ParentBasedSampler({ root: new TraceIdRatioBasedSampler(Number(process.env.RATIO ?? 1)) });
+  trace.setGlobalTracerProvider(new TracerProvider({ sampler, spanProcessors: [new SimpleSpanProcessor({ exporter })] }));
 
   worker.step("Charge", async () => (await sleep(1), trace.getTracer("shop").startSpan("query").end()));
   worker.workflow("Ship", async (ctx) => {
@@ -74,7 +75,7 @@ async function setUp(t) {
   const startWorker = (cache = 1000, environment = {}) =>
     spawnWorker(t, node, code, `{ middleware: [tracing()], cache: ${cache} }`, environment);
   const exporter = new InMemorySpanExporter();
-  const provider = new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] });
+  const provider = new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter })] });
   const client = new Client({ dataDir: node.dataDir, middleware: [tracing(provider)] });
   const named = (prefix) => read().filter(({ name }) => name.startsWith(prefix));
   return { node, read, named, startWorker, exporter, client };
@@ -146,8 +147,7 @@ test("later requests lead to the instance, and replays repeat no span of the fun
 
 test("the sampler keeps or drops an instance with its steps", async (t) => {
   const { node, named, startWorker } = await setUp(t);
-  const sampler = { OTEL_TRACES_SAMPLER: "parentbased_traceidratio", OTEL_TRACES_SAMPLER_ARG: "0.5" };
-  await startWorker(1000, sampler).connected;
+  await startWorker(1000, { RATIO: "0.5" }).connected;
   for (let i = 0; i < 30; i++) await node.client.run("Alone");
   const traces = (prefix) => named(prefix).map(({ traceId }) => traceId);
   assert.ok(traces("step").length > 0 && traces("step").length < 30);
@@ -166,7 +166,7 @@ test("a span has no usable link", async (t) => {
 
 test("without the private members of a tracer, spans are still reported, with a warning", async (t) => {
   const exporter = new InMemorySpanExporter();
-  const tracer = new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }).getTracer("clusterd");
+  const tracer = new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter })] }).getTracer("clusterd");
   const provider = { getTracer: () => ({ startSpan: (...span) => tracer.startSpan(...span) }) };
   const worker = new Worker({ middleware: [tracing(provider)] });
   worker.workflow("Plain", (ctx) => ctx.run("count", () => 1));

@@ -18,6 +18,6 @@ guide=$root/docs/guides/typescript.md
 extract_guide() { awk '/^```/ { file = sub(/.* file=/, "") ? $0 : ""; next } file != "" { print > file }' "$guide"; }
 
 compile() {
-	quietly node --no-opt "$root/node_modules/.bin/tsc" --strict --skipLibCheck --module nodenext --target es2022 --lib es2022 \
+	quietly "$root/node_modules/.bin/tsc" --strict --skipLibCheck --module nodenext --target es2025 --lib es2025 \
 		--typeRoots "$root/node_modules/@types" --types node "$@"
 }

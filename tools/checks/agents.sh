@@ -5,11 +5,6 @@
 . "$(dirname "$0")/../build_lib.sh"
 
 tools/bootstrap --node
-if [ "$(node -p 'parseInt(process.versions.node)')" -lt 22 ]; then
-	hash micromamba 2>/dev/null || skip_step "this step needs Node.js 22, or micromamba to install it"
-	[ -x build/node22/bin/node ] || quietly build/agents.log micromamba create -y -p "$PWD/build/node22" -c conda-forge nodejs=22
-	PATH=$PWD/build/node22/bin:$PATH
-fi
 build dev clusterd clusterctl
 
 # check OPENAI_AGENTS_VERSION AI_DIRECTORY [REQUIREMENT]

@@ -11,7 +11,7 @@ if ! /usr/bin/python3 -c 'import django, psycopg, psycopg2' 2>/dev/null; then
 fi
 [ -d build/pg/node_modules/prisma ] ||
 	quietly build/postgres.log npm install --prefix build/pg --no-audit --no-fund --ignore-scripts pg@8.23.1 @types/pg@8.23.1 \
-		drizzle-orm@0.45.4 kysely@0.28.21 {prisma,@prisma/client,@prisma/adapter-pg}@7.10.1
+		drizzle-orm@0.45.4 kysely@0.29.10 {prisma,@prisma/client,@prisma/adapter-pg}@7.10.1
 # Generating a client does not use the schema engine, which Prisma would otherwise download.
 cp tests/postgres/schema.prisma build/pg/
 quietly build/postgres.log env -C build/pg CHECKPOINT_DISABLE=1 PRISMA_SCHEMA_ENGINE_BINARY=/bin/false node_modules/.bin/prisma generate

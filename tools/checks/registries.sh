@@ -11,7 +11,7 @@ install_tools() {
 	/usr/bin/python3 -m venv "$tools" &&
 		"$tools/bin/pip" install auditwheel twine uv pypiserver &&
 		"$tools/bin/pip" download --dest "$tools/setuptools" setuptools &&
-		npm install --prefix "$tools" --no-audit --no-fund --ignore-scripts pnpm@10 verdaccio@6.1 &&
+		npm install --prefix "$tools" --no-audit --no-fund --ignore-scripts pnpm@12 verdaccio@6.10 &&
 		touch "$tools/installed"
 }
 [ "$tools/installed" -nt tools/checks/registries.sh ] || quietly build/registries.log install_tools

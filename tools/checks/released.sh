@@ -45,6 +45,9 @@ git rev-parse --path-format=absolute --git-path objects >"$tree/.git/objects/inf
 tools/npm-install
 ! hash micromamba 2>/dev/null || need_compose # for cluster/compose_rebuild
 ln -s "$PWD"/{build,node_modules} "$tree"
+# The release's programs keep the libraries that they were written for, such as Zod 3 and Express 4.
+[ -f "$source/node_modules/.package-lock.json" ] || quietly "$place/build.log" "$source/tools/npm-install"
+echo "ln -sfn '$source'/node_modules/{@opentelemetry,express,zod} node_modules/" >>"$tree/tests/sdk/typescript_lib.sh"
 # The included file labels the long tests, and applies CLUSTERD_TEST_SLOWNESS.
 printf '%s\n' "include(\"$old/tests/each_test.cmake\")" 'subdirs(tests/cluster tests/http tests/sdk)' \
 	"add_test(typescript_callers node \"$PWD/tests/compat/typescript_callers.js\" \"$source\" \"$PWD\")" |

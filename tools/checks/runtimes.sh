@@ -1,16 +1,10 @@
 #!/bin/bash
-# The TypeScript SDK on Node.js 18 and 24 and Deno, which come from conda-forge, and on Bun from npm.
+# The TypeScript SDK on Deno, which comes from conda-forge, and on Bun from npm.
 . "$(dirname "$0")/../build_lib.sh"
 
 ! once || SEEDS=${SEEDS:-${SEED:=1}-$SEED}
 export DENO_NO_UPDATE_CHECK=1 DO_NOT_TRACK=1 SEEDS=${SEEDS:-${SEED:=1}-$((SEED + 2))}
 runtimes=$PWD/build/runtimes
-
-install() { # NAME PACKAGE
-	[ ! -d "$runtimes/$1/bin" ] || return 0
-	hash micromamba 2>/dev/null || skip_step "this step needs micromamba to install $2"
-	quietly build/runtimes.log micromamba create -y -p "$runtimes/$1" -c conda-forge "$2"
-}
 
 run() { # TEST...
 	for name in "$@"; do
@@ -20,13 +14,11 @@ run() { # TEST...
 }
 
 build dev clusterd clusterctl
-for version in 18 24; do
-	echo "Node.js $version"
-	install "node$version" "nodejs=$version"
-	PATH=$runtimes/node$version/bin:$PATH run runtimes connections generated_closures closures isolation bundle
-done
 echo Deno
-install deno deno
+if [ ! -d "$runtimes/deno/bin" ]; then
+	hash micromamba 2>/dev/null || skip_step "this step needs micromamba to install Deno"
+	quietly build/runtimes.log micromamba create -y -p "$runtimes/deno" -c conda-forge deno
+fi
 WORKER_RUNTIME="$runtimes/deno/bin/deno run -A" run runtimes connections generated_closures
 
 echo Bun

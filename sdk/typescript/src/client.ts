@@ -4,7 +4,7 @@ import { resolve } from "node:path";
 import { bulk, startMany, type BulkAction, type BulkOptions, type BulkResult } from "./bulk.js";
 import { sendBundle, type RegisterOptions } from "./bundle.js";
 import { Coder, type Codec } from "./coding.js";
-import { checkOptions, integerIn, nameOf, type Arguments, type NoInference, type Workflow } from "./definitions.js";
+import { checkOptions, integerIn, nameOf, type Arguments, type Workflow } from "./definitions.js";
 import { findCluster, findTestNode } from "./discovery.js";
 import { ApiError, ClusterdError, isAbsent, TimeoutError, WorkflowError } from "./errors.js";
 import { callService, Store, type RpcOptions } from "./extensions.js";
@@ -209,7 +209,7 @@ export class Client extends Transfers {
    * Starts an instance for each object of arguments, 1,000 in one request, and returns their ids.
    * @throws An error whose member `ids` has the ids so far, with undefined for each start that was refused.
    */
-  startMany<Args>(workflow: Workflow<Args> | string, all: Iterable<NoInference<Args>>, options: StartManyOptions = {}) {
+  startMany<Args>(workflow: Workflow<Args> | string, all: Iterable<NoInfer<Args>>, options: StartManyOptions = {}) {
     const name = nameOf(workflow);
     const post = (path: string, body: string) =>
       this.#wrap<never>("start", name, (headers) => this.#write({ method: "POST", path, body, headers }));
@@ -245,7 +245,7 @@ export class Client extends Transfers {
    */
   signalWithStart<Args>(
     workflow: Workflow<Args>,
-    args: NoInference<Args>,
+    args: NoInfer<Args>,
     options: SignalWithStartOptions,
   ): Promise<{ id: number; started: boolean }>;
   signalWithStart(

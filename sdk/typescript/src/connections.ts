@@ -38,8 +38,8 @@ export class Connections {
     const { protocol, hostname, port } = urlToHttpOptions(url);
     this.#target = { protocol, hostname, port };
     this.#module = protocol === "https:" ? https : http;
-    const options = protocol === "https:" ? tls : {};
-    this.#agent = new this.#module.Agent({ keepAlive: true, noDelay: true, timeout: IDLE_MS, ...options });
+    const options = { keepAlive: true, noDelay: true, timeout: IDLE_MS, ...(protocol === "https:" ? tls : {}) };
+    this.#agent = new this.#module.Agent(options);
   }
 
   /** The number of connections that carry a request. */

@@ -42,14 +42,11 @@ export interface Step<Args = unknown, Result = unknown> {
 /** What `worker.task` returns. It can be started like a workflow, and called like a step. */
 export type Task<Args = unknown, Result = unknown> = Workflow<Args, Result> & Step<Args, Result>;
 
-/** Keeps TypeScript from widening `T` to fit a wrong argument. */
-export type NoInference<T> = [T][T extends unknown ? 0 : never];
-
 /** The arguments of a step or workflow, which may be left out if none is required, and then the options. */
 export type Arguments<Args, Options = never> =
   Record<string, never> extends Args
-    ? [args?: NoInference<Args>, options?: Options]
-    : [args: NoInference<Args>, options?: Options];
+    ? [args?: NoInfer<Args>, options?: Options]
+    : [args: NoInfer<Args>, options?: Options];
 
 export interface RetryOptions {
   /** The number of attempts after the first. The default is 2. */

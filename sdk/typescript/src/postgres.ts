@@ -6,7 +6,7 @@ import { currentCall } from "./ambient.js";
 import type { Attempt, Call } from "./calls.js";
 import { Client } from "./client.js";
 import { Coder, type Codec } from "./coding.js";
-import type { Arguments, NoInference, Workflow } from "./definitions.js";
+import type { Arguments, Workflow } from "./definitions.js";
 import { ApiError, ClusterdError, isAbsent, NonRetryableError } from "./errors.js";
 import type { Middleware } from "./middleware.js";
 import { idempotency } from "./options.js";
@@ -533,7 +533,7 @@ export class Outbox {
 
   async signalWithStart<Args = object>(
     workflow: Workflow<Args> | string,
-    args: NoInference<Args>,
+    args: NoInfer<Args>,
     options: Omit<SignalWithStartOptions, "idempotencyKey">,
   ): Promise<void> {
     await this.#recorder.signalWithStart(workflow as string, args as object, options);

@@ -337,6 +337,7 @@ function writeTop(value: unknown, what: string, form: Form): Packed {
     return table && written !== null ? `${text}\n${table.text(written, what)}` : text;
   } catch (error) {
     if (!(error instanceof Refusal)) throw error;
+    // eslint-disable-next-line preserve-caught-error -- A Refusal is internal, and the message has all that it says.
     throw new TypeError(`${what}${error.path && ` at ${error.path}`} ${error.problem}`);
   } finally {
     ({ refuses, converts, table } = outer);

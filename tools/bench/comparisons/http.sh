@@ -99,7 +99,7 @@ prepare_programs() { # COMPARISON PROGRAM...
 prepare_node() { # COMPARISON PROGRAM...
 	modules=$(realpath -m "${RESTATE_MODULES:-$root/node_modules}")
 	prepare_programs "$@" node "$root/node_modules/.bin/tsc" || return
-	(($(node -p 'parseInt(process.versions.node)') >= 22)) || { echo "Skipping $1: it needs Node.js 22" && return 1; }
+	(($(node -p 'parseInt(process.versions.node)') >= 26)) || { echo "Skipping $1: it needs Node.js 26" && return 1; }
 	[ ! -d "$programs/node_modules" ] || return 0
 	mkdir -p "$programs/node_modules"
 	ln -s "$modules/@restatedev" "$modules/@dbos-inc" "$root/node_modules/zod" "$programs/node_modules/"
@@ -108,7 +108,8 @@ prepare_node() { # COMPARISON PROGRAM...
 
 build_typescript_sdk() { # SOURCE_TREE PROGRAMS
 	rm -rf "$2/node_modules/clusterd"
-	"$root/node_modules/.bin/tsc" --project "$1/sdk/typescript" --outDir "$2/node_modules/clusterd/dist" ||
+	# An earlier release was written for other type declarations of Node.js.
+	"$root/node_modules/.bin/tsc" --noCheck --project "$1/sdk/typescript" --outDir "$2/node_modules/clusterd/dist" ||
 		fail "cannot build the TypeScript SDK"
 	cp "$1/sdk/typescript/package.json" "$2/node_modules/clusterd/"
 }

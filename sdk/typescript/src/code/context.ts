@@ -493,8 +493,7 @@ export class Context<Args = object> {
    * @throws CancelledError instead of restarting, if a cancellation has been waiting for a run.
    */
   restart(args: Args): Promise<never> {
-    let reject!: (error: unknown) => void;
-    const never = new Promise<never>((_, fail) => (reject = fail));
+    const { promise: never, reject } = Promise.withResolvers<never>();
     this.#durable.restart(this.#arguments(args ?? {}, "restart", ""), reject);
     return never;
   }

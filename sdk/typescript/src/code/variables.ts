@@ -21,7 +21,7 @@ export function look(closure: AnyFunction): { all: Scope[]; scopes: Scope[]; bou
   return { all, scopes, bound: Object.values(bound).flat() };
 }
 
-/** The value of a variable. Node.js 24 throws for one whose declaration has not been reached. */
+/** The value of a variable. V8 throws for one whose declaration has not been reached. */
 export function valueOf({ object }: Scope, name: string): unknown {
   try {
     return object[name];

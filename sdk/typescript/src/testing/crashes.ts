@@ -1,7 +1,7 @@
 // The crash test. It runs a workflow in a TestCluster once for each possible fault, and compares it with a clean run.
 import { randomUUID } from "node:crypto";
 import { inspect, isDeepStrictEqual } from "node:util";
-import type { NoInference, Workflow } from "../definitions.js";
+import type { Workflow } from "../definitions.js";
 import { ClusterdError, RequestError } from "../errors.js";
 import { checkCall } from "../signatures.js";
 import type { Json } from "../values.js";
@@ -68,7 +68,7 @@ const show = (value: unknown) => inspect(value, { depth: null, breakLength: Infi
 export async function crashTest<Args, Result>(
   worker: Worker,
   workflow: Workflow<Args, Result>,
-  args: NoInference<Args>,
+  args: NoInfer<Args>,
   options: CrashTestOptions<Json<Result>>,
 ): Promise<string[]> {
   checkCall("", "crashTest", arguments);
