@@ -69,23 +69,23 @@ async function within(parent: Context, span: Span, proceed: Proceed): Promise<un
  * @param provider The default is the global tracer provider.
  * @example const worker = new Worker({ middleware: [tracing()] });
  */
-export function tracing(provider: TracerProvider = trace.getTracerProvider()): Middleware {
+export function tracing(provider?: TracerProvider): Middleware {
   checkCall("", "tracing", arguments);
-  const tracer = provider.getTracer("clusterd");
-  // `tracer` is only a proxy if the global provider was registered after this call.
-  const sdkTracer = (): SdkTracer => provider.getTracer("clusterd");
+  // The program may register the global provider later. A tracer from before then would not learn of it if the program
+  // imports the API as an ES module, which is another copy than the one that this package requires.
+  const tracer = (): SdkTracer => (provider ?? trace).getTracer("clusterd");
 
   /** The span of an instance. The Python SDK derives the same ids. */
   function spanOf(instance: number, { traceparent, started_ms }: Origin): SpanContext {
     const caller = parse(traceparent);
     const traceId = caller?.traceId ?? digest(`${instance} ${started_ms ?? 0}`, 32);
-    const traceFlags = caller?.traceFlags ?? sample(sdkTracer(), traceId);
+    const traceFlags = caller?.traceFlags ?? sample(tracer(), traceId);
     return { traceId, spanId: digest(`${traceId} ${instance}`, 16), traceFlags, isRemote: true };
   }
 
   const middleware: Middleware = {
     client({ operation, name, headers }, proceed) {
-      const span = tracer.startSpan(`${operation} ${name}`, { kind: SpanKind.CLIENT });
+      const span = tracer().startSpan(`${operation} ${name}`, { kind: SpanKind.CLIENT });
       if (trace.isSpanContextValid(span.spanContext())) headers.traceparent = format(span.spanContext());
       return within(context.active(), span, proceed);
     },
@@ -109,7 +109,7 @@ export function tracing(provider: TracerProvider = trace.getTracerProvider()): M
       // Nobody reports the span of an instance without a function, so its steps go directly below its caller.
       const above = origin.no_function ? parse(origin.traceparent) : own;
       const parent = above ? trace.setSpanContext(context.active(), above) : trace.deleteSpan(context.active());
-      const source = above ? tracer : withIds(sdkTracer(), { ...own, spanId: randomBytes(8).toString("hex") });
+      const source = above ? tracer() : withIds(tracer(), { ...own, spanId: randomBytes(8).toString("hex") });
       const attributes = { "clusterd.instance": instance, "clusterd.ref": ref, "clusterd.attempt": attempt };
       return within(parent, source.startSpan(`step ${call.process}`, { attributes }, parent), proceed);
     },
@@ -118,7 +118,7 @@ export function tracing(provider: TracerProvider = trace.getTracerProvider()): M
       const [own, sender] = [spanOf(instance, origin), parse(traceparent)];
       if (!sender || sender.traceId === own.traceId) return;
       const options = { links: [{ context: own }], attributes: { "clusterd.instance": instance } };
-      tracer.startSpan(`receive ${name}`, options, trace.setSpanContext(ROOT_CONTEXT, sender)).end();
+      tracer().startSpan(`receive ${name}`, options, trace.setSpanContext(ROOT_CONTEXT, sender)).end();
     },
 
     [ENDED]({ workflow, instance, state, error, ...origin }) {
@@ -129,7 +129,7 @@ export function tracing(provider: TracerProvider = trace.getTracerProvider()): M
         startTime: origin.started_ms,
         attributes: { "clusterd.instance": instance, "clusterd.state": state },
       };
-      const span = (origin.retried ? tracer : withIds(sdkTracer(), own)).startSpan(
+      const span = (origin.retried ? tracer() : withIds(tracer(), own)).startSpan(
         `workflow ${workflow}`,
         options,
         caller ? trace.setSpanContext(ROOT_CONTEXT, caller) : ROOT_CONTEXT,
