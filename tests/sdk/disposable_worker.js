@@ -27,7 +27,7 @@ worker.task("Hang", work, { retries: 0, timeoutMs: 200 });
 worker.task("HangTwice", work, { retries: 1, timeoutMs: 200, backoffMs: 2000 });
 worker.workflow("Runs", (ctx, args) => ctx.run("work", () => work(args), { retries: 1, backoffMs: 1 }));
 worker.task("Parse", ({ text }, call) => (call.log("parsing", text), BigInt(text)), { retries: 0 });
-worker.task("Stray", ({ text }) => (setImmediate(BigInt, text), sleep(10)));
+worker.task("Stray", ({ text }) => void setImmediate(BigInt, text)); // It throws after the attempt has ended.
 worker.workflow("Counts", async (ctx) => {
   const number = await ctx.signal("number", { schema: z.number({ error: (issue) => `not ${issue.input}` }) });
   ctx.log("got", number);
