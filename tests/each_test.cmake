@@ -2,7 +2,10 @@
 # - Time limits are multiplied by CLUSTERD_TEST_SLOWNESS. The default is 300 s.
 # - The tests in long.txt get the label `long`.
 # - If CLUSTERD_TEST_COSTS names a file, test-cost appends the processor time of each test to it.
+# - `python3` is that of build/python, which tools/bootstrap makes.
 cmake_policy(VERSION 3.25)
+
+set(ENV{PATH} "@CMAKE_SOURCE_DIR@/build/python/bin:$ENV{PATH}")
 
 set(slowness "$ENV{CLUSTERD_TEST_SLOWNESS}")
 if(slowness STREQUAL "")

@@ -4,6 +4,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 mkdir -p build
+PATH=$PWD/build/python/bin:$PATH # tools/bootstrap --python makes this environment.
 jobs=${CLUSTERD_TEST_JOBS:-$(nproc)}
 
 # Runs a command and shows its output only if it fails.

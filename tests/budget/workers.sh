@@ -5,7 +5,7 @@
 # shellcheck source=../sdk/typescript_lib.sh
 . "$(dirname "$0")/../sdk/typescript_lib.sh"
 cp "$root/tests/budget/worker.mjs" "$root/tools/bench/restate/payloads.mjs" .
-PYTHONPATH=$root/sdk/python "${CLUSTERD_PYTHON:-/usr/bin/python3}" -B "$root/tests/budget/workers.py" "$CLUSTERD" "${@:3}" ||
+PYTHONPATH=$root/sdk/python "${CLUSTERD_PYTHON:-python3}" -B "$root/tests/budget/workers.py" "$CLUSTERD" "${@:3}" ||
 	fail "the workers exceed their budget"
 ok "the workers keep their budget"
 finish

@@ -3,7 +3,7 @@
 # instances in every kind of unfinished state, and finish_functions expects other workers to complete them. Source it
 # after compat_lib.sh. It uses the node in $data, on which fixture.flow and fixture_0.2.flow must be registered.
 : "${work:?}" "${compat:?}" "${released:?}" "${data:?}"
-python=${CLUSTERD_PYTHON:-/usr/bin/python3}
+python=${CLUSTERD_PYTHON:-python3}
 "$python" -c 'import pydantic' 2>/dev/null || skip "run tools/bootstrap --python"
 hash node npm 2>/dev/null || skip "run tools/bootstrap --node"
 languages=(Py Js)

@@ -43,7 +43,7 @@ must ingress enable --local
 
 mkdir worker && cp "$compat/shop.py" worker
 for build in 1 2; do
-	(cd worker && ctl deploy --name orders --count 1 --env "PYTHONPATH=$PYTHONPATH" --env ROUND=$build -- /usr/bin/python3 -B shop.py) \
+	(cd worker && ctl deploy --name orders --count 1 --env "PYTHONPATH=$PYTHONPATH" --env ROUND=$build -- python3 -B shop.py) \
 		>>ctl.log 2>&1 || fail "cannot deploy a worker"
 	must workflow start PyOrder --key order-$build
 	until_true "a function waits" sql_is $build "SELECT count(*) FROM pi_call WHERE process = 'total'"

@@ -5,7 +5,7 @@
 root=$(cd "$(dirname "$0")/../.." && pwd)
 
 unshare --net true || fail "this test needs the right to create a network namespace"
-"$root/tools/bootstrap" --wheel || fail "cannot install the packages, which the test cannot do without a network"
+"$root/tools/bootstrap" --python || fail "cannot install the packages, which the test cannot do without a network"
 mkdir -p "$root/dist" "$work/checkout"
 ln -s "$root/tools" "$root/dist" "$work/checkout"
 "$root/tests/own_network" env -i -C "$work/checkout" HOME="$work" PATH=/usr/bin:/bin \

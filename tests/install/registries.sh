@@ -60,8 +60,8 @@ pypi-server run --host 127.0.0.1 --port 8080 --disable-fallback --authenticate .
 await curl -sf "$PIP_INDEX_URL/"
 quietly twine upload --repository-url http://127.0.0.1:8080 --username none --password none "$dist"/*.whl
 
-with_pip() { /usr/bin/python3 -m venv .venv && .venv/bin/pip install "$@"; }
-with_uv() { uv venv --python /usr/bin/python3 && uv pip install "$@"; }
+with_pip() { python3 -m venv .venv && .venv/bin/pip install "$@"; }
+with_uv() { uv venv --python python3 && uv pip install "$@"; }
 first_function pip .venv/bin python with_pip 'clusterd[server]'
 first_function uv .venv/bin python with_uv 'clusterd[server]'
 git config --global safe.directory '*'

@@ -102,7 +102,7 @@ set_up() {
 		worker.run()
 	PYTHON
 	of a job run load.flow >/dev/null || fail "the jobs are refused"
-	(cd app && of a deploy --name shop --count 2 -- /usr/bin/python3 shop.py) >deploy.log 2>&1 || fail "the worker does not start"
+	(cd app && of a deploy --name shop --count 2 -- python3 shop.py) >deploy.log 2>&1 || fail "the worker does not start"
 	until_true "all tasks run" all_run
 	of a workflow start Lasting >/dev/null || fail "the long steps do not start"
 	holders=()

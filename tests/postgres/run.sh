@@ -13,7 +13,7 @@ extract_guide
 compile bank.ts orms.ts
 ok "tsc accepts the guide's program with the types of pg, and those of the ORMs"
 
-PATH=$3:/usr/bin:$PATH PYTHONPATH=$root/sdk/python:$tests PYTHONDONTWRITEBYTECODE=1 CLUSTERD_PROGRAM=$CLUSTERD \
+PATH=$3:$PATH PYTHONPATH=$root/sdk/python:$tests PYTHONDONTWRITEBYTECODE=1 CLUSTERD_PROGRAM=$CLUSTERD \
 	CLUSTERCTL=$CLUSTERCTL python3 -m pytest -q -p no:cacheprovider "$root/tests/postgres/test_postgres.py" "${@:4}" ||
 	fail "pytest"
 ok "steps commit once, and the outbox delivers once"

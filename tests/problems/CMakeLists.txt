@@ -1,10 +1,9 @@
 # The list of problems in all the places that show it, and notices, against real nodes.
-find_program(PYTHON3 python3 HINTS /usr/bin REQUIRED)
 function(clusterd_problems_test name timeout script)
   add_test(NAME problems/${name}
     COMMAND ${CMAKE_COMMAND} -E env CLUSTERD=$<TARGET_FILE:clusterd> CLUSTERCTL=$<TARGET_FILE:clusterctl>
             PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/http:${PROJECT_SOURCE_DIR}/sdk/python
-            ${PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARGN})
+            python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARGN})
   set_tests_properties(problems/${name} PROPERTIES TIMEOUT ${timeout} SKIP_RETURN_CODE 77)
 endfunction()
 clusterd_problems_test(work 300 kinds_of_work.py)

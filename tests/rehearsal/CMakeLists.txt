@@ -1,3 +1,2 @@
 # The rehearsal itself runs in tools/check.
-find_program(PYTHON3 python3 HINTS /usr/bin REQUIRED)
-add_test(NAME rehearsal/faults COMMAND ${PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/faults/check.py)
+add_test(NAME rehearsal/faults COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/faults/check.py)

@@ -3,5 +3,5 @@
 # shellcheck source=sdk_lib.sh
 . "$(dirname "$0")/sdk_lib.sh"
 cd "$tests" || exit 1
-run_generated "${CLUSTERD_PYTHON:-/usr/bin/python3} scenario_worker.py"
+run_generated "${CLUSTERD_PYTHON:-python3} scenario_worker.py"
 finish

@@ -1,10 +1,10 @@
 #!/bin/bash
 # Tests the Python SDK as installed from a wheel, and runs its example as installed from a git URL.
-# CLUSTERD_PYTHON names another interpreter than Debian's.
+# CLUSTERD_PYTHON names another interpreter than that of build/python.
 # shellcheck source=sdk_lib.sh
 . "$(dirname "$0")/sdk_lib.sh"
-python=${CLUSTERD_PYTHON:-/usr/bin/python3}
-{ hash git && "$python" -c 'import setuptools, pip, pytest, wheel'; } 2>/dev/null || skip "run tools/bootstrap --python"
+python=${CLUSTERD_PYTHON:-python3}
+{ hash git && "$python" -c 'import setuptools, pip, pytest'; } 2>/dev/null || skip "run tools/bootstrap --python"
 export PYTHONDONTWRITEBYTECODE=1 PIP_NO_INDEX=1 PIP_NO_CACHE_DIR=1 PIP_DISABLE_PIP_VERSION_CHECK=1
 cd "${work:?}" || exit 1
 

@@ -3,5 +3,5 @@
 # shellcheck source=sdk_lib.sh
 . "$(dirname "$0")/sdk_lib.sh"
 cd "$tests" || exit 1
-run_scenarios "${CLUSTERD_PYTHON:-/usr/bin/python3} $tests/scenario_worker.py"
+run_scenarios "${CLUSTERD_PYTHON:-python3} $tests/scenario_worker.py"
 finish

@@ -82,7 +82,7 @@ run_example() {
 
 # run_pytest ARGUMENT...: runs pytest with the Python SDK of the source tree, and the daemon in CLUSTERD_PROGRAM.
 run_pytest() {
-	local python=${CLUSTERD_PYTHON:-/usr/bin/python3}
+	local python=${CLUSTERD_PYTHON:-python3}
 	"$python" -c 'from importlib.util import find_spec; assert find_spec("pytest")' 2>/dev/null || skip "run tools/bootstrap --python"
 	CLUSTERD_PROGRAM=$CLUSTERD PYTHONPATH=$root/sdk/python PYTHONDONTWRITEBYTECODE=1 \
 		"$python" -m pytest -q -p no:cacheprovider "$@" || fail "pytest"

@@ -24,7 +24,7 @@ def decimals():
 
 
 def django_cache():
-    pytest.importorskip("django", reason="install python3-django")
+    pytest.importorskip("django", reason="run tools/bootstrap --python")
     from django.conf import settings
     from django.core.cache import caches
 

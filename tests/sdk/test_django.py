@@ -14,7 +14,7 @@ import clusterd
 import pytest
 from clusterd.testing import Node, Simulation
 
-django = pytest.importorskip("django", reason="install python3-django")
+django = pytest.importorskip("django", reason="run tools/bootstrap --python")
 from clusterd.django import MaxRetriesExceededError, Retry, Task, get_client, get_worker, task, workflow  # noqa: E402
 from django.conf import settings  # noqa: E402
 from django.core.exceptions import ImproperlyConfigured  # noqa: E402

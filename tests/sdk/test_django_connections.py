@@ -7,7 +7,7 @@ import pytest
 from clusterd.testing import Node, Simulation
 from support import until
 
-django = pytest.importorskip("django", reason="install python3-django")
+django = pytest.importorskip("django", reason="run tools/bootstrap --python")
 from asgiref.sync import sync_to_async  # noqa: E402
 from django.conf import settings  # noqa: E402
 from django.db import connections, transaction  # noqa: E402

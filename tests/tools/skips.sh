@@ -4,7 +4,7 @@ root=$(cd "$(dirname "$0")/../.." && pwd)
 # shellcheck source=/dev/null
 . "$root/tests/cluster/lib/node.sh"
 cd "${work:?}" || exit 1
-python=/usr/bin/python3
+python=python3
 { hash node && $python -c 'import pytest'; } 2>/dev/null || { echo "skipped: run tools/bootstrap --node --python" && exit 77; }
 
 cat >cases.c <<'END'

@@ -3,7 +3,7 @@
 . "$(dirname "$0")/../build_lib.sh"
 
 [ "$(id -u)" = 0 ] || skip_step "this step needs root, for debootstrap"
-tools/bootstrap --test --browser --python --node --proxy --metrics --sentry --wheel --deb
+tools/bootstrap --test --browser --python --node --proxy --metrics --deb
 need_compose
 # The images mostly wait for downloads.
 quietly build/debian.log tests/stack/build_debian.sh build/servers &&

@@ -4,7 +4,7 @@
 
 command -v micromamba >/dev/null || skip_step "micromamba is not installed"
 if [ ! -x build/uv/bin/uv ]; then
-	tools/bootstrap --wheel
+	tools/bootstrap --python
 	quietly build/uv.log python3 -m pip install --target build/uv uv
 fi
 build dev clusterd clusterctl

@@ -2,7 +2,7 @@
 # The examples of the failure hook in the guide, with Sentry's own SDKs for Python and Node.js.
 . "$(dirname "$0")/../build_lib.sh"
 
-tools/bootstrap --node --sentry
+tools/bootstrap --node --python
 [ -f build/sentry/node_modules/.package-lock.json ] ||
 	npm install --prefix build/sentry --ignore-scripts --no-audit --no-fund --no-update-notifier --loglevel=error \
 		@sentry/node@11.31.0

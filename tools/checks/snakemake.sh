@@ -3,7 +3,7 @@
 . "$(dirname "$0")/../build_lib.sh"
 
 if [ ! -x build/snakemake/bin/snakemake ]; then
-	tools/bootstrap --wheel
+	tools/bootstrap --python
 	python3 -m venv build/snakemake
 fi
 quietly build/snakemake.log build/snakemake/bin/pip install 'snakemake~=9.27.0' 'snakemake-executor-plugin-cluster-generic~=1.0.9'

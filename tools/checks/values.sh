@@ -3,7 +3,7 @@
 . "$(dirname "$0")/../build_lib.sh"
 
 if [ ! -x build/values/bin/pytest ]; then
-	tools/bootstrap --wheel
+	tools/bootstrap --python
 	python3 -m venv build/values
 fi
 quietly build/values.log build/values/bin/pip install --upgrade pytest pydantic sqlmodel attrs msgspec numpy

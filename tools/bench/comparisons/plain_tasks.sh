@@ -2,7 +2,7 @@
 # Plain tasks, against Celery and BullMQ on Redis. Both sides of a ratio start their tasks in the same way. A durable
 # Redis syncs each write, as clusterd always does. Celery stores only the last result of a batch, and the others store all.
 
-celery_python=${CLUSTERD_PYTHON:-/usr/bin/python3}
+celery_python=${CLUSTERD_PYTHON:-python3}
 
 # The third argument is the number of clients that start tasks singly. The latencies are those of a start.
 measure_plain_tasks() { # py|mjs clusterd|celery|bullmq CLIENTS|bulk [durable|volatile default|tuned|wide]
