@@ -15,7 +15,7 @@ from sqlalchemy import orm
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from support import until
 
-PSYCOPG = [] if sqlalchemy.__version__.startswith("1.") else ["psycopg", "psycopg_async"]
+PSYCOPG = ["psycopg", "psycopg_async"]
 DRIVERS = ["psycopg2", *PSYCOPG, *(["asyncpg"] if importlib.util.find_spec("asyncpg") else [])]
 
 

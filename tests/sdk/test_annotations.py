@@ -8,8 +8,10 @@ import sys
 import uuid
 from typing import Annotated, Dict, List, Optional, TypedDict, Union
 
+import annotated_types
 import clusterd
 import pydantic
+import pydantic.v1
 import pytest
 from clusterd import limits
 from clusterd.definitions import definition_of
@@ -20,15 +22,13 @@ LIMITED = [
     (Cents, 5, -5), (Optional[Cents], None, 0), (Annotated[Optional[int], pydantic.Field(gt=0)], None, 0),
     (Dict[str, List[Cents]], {"a": [1]}, {"a": [1, -1]}), (Union[Cents, str], "a", -1),
     (Annotated[str, "a note", pydantic.Field(max_length=2, alias="other")], "ab", "abc"),
+    (Annotated[List[int], annotated_types.MinLen(1)], [1], []),
+    (pydantic.UUID4, str(uuid.uuid4()), str(uuid.UUID(int=7))),
+    (pydantic.PositiveInt, 1, 0), (Annotated[str, pydantic.AfterValidator(str.lower)], "a", "A"),
+    (Annotated[Optional[int], pydantic.v1.Field(gt=0)], None, 1),  # A limit of pydantic 1 is refused, and not ignored.
 ]
 if importlib.util.find_spec("msgspec"):
     LIMITED.append((Annotated[float, importlib.import_module("msgspec").Meta(le=1)], 1.0, 1.5))
-if hasattr(pydantic, "TypeAdapter"):
-    LIMITED += [
-        (Annotated[List[int], importlib.import_module("annotated_types").MinLen(1)], [1], []),
-        (pydantic.UUID4, str(uuid.uuid4()), str(uuid.UUID(int=7))),
-        (pydantic.PositiveInt, 1, 0), (Annotated[str, pydantic.AfterValidator(str.lower)], "a", "A"),
-    ]
 
 
 @dataclasses.dataclass
@@ -152,5 +152,4 @@ print(Simulation().start(main, Order(5)).result())
 
 
 def test_an_annotation_may_name_a_class_further_down():
-    postponed = "" if sys.version_info >= (3, 14) else "from __future__ import annotations\n"
-    assert subprocess.check_output([sys.executable, "-c", postponed + LATER], text=True) == "15\n"
+    assert subprocess.check_output([sys.executable, "-c", LATER], text=True) == "15\n"

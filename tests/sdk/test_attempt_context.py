@@ -1,9 +1,8 @@
-"""What concurrent attempts share. `tools/check django` repeats this with Sentry and several versions of asgiref."""
+"""What concurrent attempts share. `tools/check django` repeats this with several versions of asgiref."""
 
 import asyncio
 import contextvars
 import decimal
-import importlib.util
 import os
 import subprocess
 import sys
@@ -40,10 +39,7 @@ def sentry_scope():
     return lambda: (sentry_sdk.get_isolation_scope(), sentry_sdk.get_isolation_scope()._tags == {"region": "north"})
 
 
-HAS_SENTRY = importlib.util.find_spec("sentry_sdk") and hasattr(__import__("sentry_sdk"), "get_isolation_scope")
-
-
-@pytest.mark.parametrize("prepare", [decimals, django_cache, *[sentry_scope] * bool(HAS_SENTRY)])
+@pytest.mark.parametrize("prepare", [decimals, django_cache, sentry_scope])
 def test_each_attempt_has_its_own_object_with_the_values_of_the_program(prepare):
     look, worker, together = prepare(), clusterd.Worker(), threading.Barrier(4)
     seen = [look()]

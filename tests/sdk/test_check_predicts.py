@@ -164,15 +164,12 @@ def is_unharmed(client, instance):
     return row["state"] == "completed" and not row["result"]
 
 
-V2 = pydantic.VERSION >= "2"
 TICKS = itertools.count()
 DAYS = []  # This clock does not advance between two readings of a value.
 
 
 def before(function):
-    if V2:
-        return pydantic.model_validator(mode="before")(classmethod(lambda _, data: function(data)))
-    return pydantic.root_validator(pre=True, allow_reuse=True)(lambda cls, data: function(data))
+    return pydantic.model_validator(mode="before")(classmethod(lambda _, data: function(data)))
 
 
 def listed(data):
@@ -180,9 +177,7 @@ def listed(data):
 
 
 def after(name, function):
-    if V2:
-        return pydantic.field_validator(name)(classmethod(lambda _, value: function(value)))
-    return pydantic.validator(name, allow_reuse=True)(lambda cls, value: function(value))
+    return pydantic.field_validator(name)(classmethod(lambda _, value: function(value)))
 
 
 def migrated(data):
@@ -258,9 +253,8 @@ CHANGES = {
     "Scaled": ({"off": MONEY}, {"off": MONEY, "before": after("off", lambda off: off / 100)}, {"off": 500}),
     "UpperToo": ({**WHOLE, "before": ACCEPT}, {**WHOLE, "tax": CUT, "before": UPPER}, {"to": "ann"}),
 }
-if V2:
-    CHOICES = int, pydantic.Field(validation_alias=pydantic.AliasChoices("rebate", "off"))
-    CHANGES["RenamedWithChoices"] = PLAIN, {"to": TO, "rebate": CHOICES}, {"rebate": 500}
+CHOICES = int, pydantic.Field(validation_alias=pydantic.AliasChoices("rebate", "off"))
+CHANGES["RenamedWithChoices"] = PLAIN, {"to": TO, "rebate": CHOICES}, {"rebate": 500}
 IN_RUN = ("Unchanged", "Alias", "Widened", "Retyped", "Nested", "Required", "Random", "Dropped", "Upper")
 ONLY_IN = {"Tightened": ["Loop"], "Loosened": ["Loop"]}
 WRAPPERS = [
@@ -500,7 +494,7 @@ def test_check_looks_inside_a_root_model(caplog):
     lines = Dict[str, line]
     with Node() as node:
         worker = clusterd.Worker(node.client)
-        kind = pydantic.RootModel[lines] if V2 else pydantic.create_model("Lines", __root__=(lines, ...))
+        kind = pydantic.RootModel[lines]
         define(worker, "Case", "task", kind)
         worker.register()
         node.client.start("Case", {"order": {"tea": {"off": 500}}})

@@ -480,20 +480,20 @@ def test_the_scalars_of_numpy_pass_inside_a_model(way):
     assert repr(got.by_name) == "{'a': 1, 'b': [0.5, True]}"
 
 
-if hasattr(pydantic, "computed_field"):
-    class Open(pydantic.BaseModel, extra="allow"):
-        cents: int
+class Open(pydantic.BaseModel, extra="allow"):
+    cents: int
 
-        @pydantic.computed_field
-        def twice(self) -> int:
-            return 2 * self.cents
+    @pydantic.computed_field
+    def twice(self) -> int:
+        return 2 * self.cents
 
-    @pytest.mark.parametrize("way", WAYS)
-    def test_a_computed_field_does_not_become_an_extra_one(way):
-        got, said = way(Open(cents=3), Open)
-        assert (got, got.model_extra, said) == (Open(cents=3), {}, "")
-        for kind in TABLES:
-            assert as_run([Open(cents=3), kind(id=1, due=NOON)], list)[0][0] == Open(cents=3)
+
+@pytest.mark.parametrize("way", WAYS)
+def test_a_computed_field_does_not_become_an_extra_one(way):
+    got, said = way(Open(cents=3), Open)
+    assert (got, got.model_extra, said) == (Open(cents=3), {}, "")
+    for kind in TABLES:
+        assert as_run([Open(cents=3), kind(id=1, due=NOON)], list)[0][0] == Open(cents=3)
 
 
 def test_a_file_can_be_a_field_of_a_model():

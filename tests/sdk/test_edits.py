@@ -123,7 +123,7 @@ def edit(chance, root):
 
 
 def described(value):
-    """It shows the class of each part. Pydantic 1 puts a subclass in place of a dataclass."""
+    """It shows the class of each part."""
     if isinstance(value, pydantic.BaseModel) or dataclasses.is_dataclass(value):
         return [type(value).__name__, described(clusterd.records.field_values(value))]
     if isinstance(value, dict):

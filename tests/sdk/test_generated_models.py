@@ -27,7 +27,6 @@ from clusterd.testing import Node
 from released_sdk import fate, record, released  # noqa: F401
 from support import received
 
-V2 = hasattr(pydantic.BaseModel, "model_construct")
 NOON = datetime.datetime(2030, 1, 1, 12)
 
 
@@ -73,14 +72,14 @@ TYPES = [
         collections.OrderedDict(a=1), pydantic.SecretStr("a"), [NOON],
     ]),
 ]
-CONFIGS = [{"extra": "forbid"}, {"extra": "allow"}, {"use_enum_values": True}, {"alias_generator": str.upper}, *(
-    [{"str_strip_whitespace": True}, {"ser_json_inf_nan": "strings"}, {"ser_json_timedelta": "float"}, {"strict": True}]
-    if V2 else [{"anystr_strip_whitespace": True}, {"json_encoders": {decimal.Decimal: str}}]
-)]
+CONFIGS = [
+    {"extra": "forbid"}, {"extra": "allow"}, {"use_enum_values": True}, {"alias_generator": str.upper},
+    {"str_strip_whitespace": True}, {"ser_json_inf_nan": "strings"}, {"ser_json_timedelta": "float"}, {"strict": True},
+]
 
 
 def validator(function):
-    return pydantic.field_validator("a")(function) if V2 else pydantic.validator("a", allow_reuse=True)(function)
+    return pydantic.field_validator("a")(function)
 
 
 def count_text(cls, value):
@@ -92,9 +91,8 @@ def unusual_members(chance):
         {"check": validator(lambda cls, value: value)}, {"check": validator(count_text)},
         {"_cache": pydantic.PrivateAttr(0)}, {"get_secret_value": lambda self: id(self)},
     ]
-    if V2:
-        members.append({"ratio": pydantic.computed_field(property(lambda self: float("inf")), return_type=float)})
-        members.append({"write": pydantic.field_serializer("a")(lambda self, value: str(value))})
+    members.append({"ratio": pydantic.computed_field(property(lambda self: float("inf")), return_type=float)})
+    members.append({"write": pydantic.field_serializer("a")(lambda self, value: str(value))})
     return chance.choice(members)
 
 
@@ -150,7 +148,7 @@ class Generator:
         def make():
             fields = {name: each() for name, (_, each) in types.items()}
             given = {name for name in fields if name not in optional or chance.random() < 0.5}
-            model = getattr(child if self.is_odd() else kind, "model_construct" if V2 else "construct")(given)
+            model = (child if self.is_odd() else kind).model_construct(given)
             vars(model).clear()
             vars(model).update(reversed(fields.items()) if self.is_odd() else fields)
             if "_cache" in members:
@@ -165,7 +163,7 @@ class Generator:
         members, types = self.fields(depth)
         if self.is_odd():
             members["__post_init__"] = lambda self: setattr(self, "a", count_text(None, self.a))
-        if V2 and self.chance.random() < 0.2:  # Pydantic 1 cannot use such a class.
+        if self.chance.random() < 0.2:
             members["__slots__"] = tuple(types)
         kind = dataclasses.dataclass(self.declare((), members))
 

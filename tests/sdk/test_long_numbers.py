@@ -1,7 +1,6 @@
 """Python refuses to parse an integer of more than 4,300 digits. One that a stranger sends must not end the worker."""
 
 import decimal
-import sys
 import urllib.request
 
 import clusterd
@@ -10,7 +9,6 @@ from clusterd.testing import Node
 from support import SLOWNESS
 
 DIGITS = "9" * 5000
-pytestmark = pytest.mark.skipif(not hasattr(sys, "get_int_max_str_digits"), reason="this Python has no such limit")
 worker = clusterd.Worker()
 
 

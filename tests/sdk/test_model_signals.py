@@ -1,4 +1,4 @@
-"""A model that would arrive changed is refused, unless a journal shows that it was sent. With pydantic 1 or 2."""
+"""A model that would arrive changed is refused, unless a journal shows that it was sent."""
 
 import contextlib
 import decimal
@@ -10,7 +10,6 @@ from clusterd.json_text import encode
 from clusterd.sending import pack, pack_bare, pack_exact
 from support import Journal, received
 
-V2 = hasattr(pydantic, "field_serializer")
 REFUSAL = "clusterd:refused-value"
 
 
@@ -18,13 +17,9 @@ class Quote(pydantic.BaseModel):
     price: decimal.Decimal = decimal.Decimal(1)
     count: int = pydantic.Field(1, exclude=True)
 
-    if V2:
-        @pydantic.field_serializer("price")
-        def whole(self, value):
-            return round(value)
-    else:
-        class Config:
-            json_encoders = {decimal.Decimal: round}
+    @pydantic.field_serializer("price")
+    def whole(self, value):
+        return round(value)
 
 
 def model(hint, value, default=...):
@@ -36,13 +31,12 @@ REFUSED = [
     Quote(count=2), Quote(price="1.4"), [Quote(price="1.4")], model(List[Quote], [Quote(price="1.4")]),
     model(pydantic.SecretStr, "hidden"),
 ]
-if V2:
-    Rounded = Annotated[float, pydantic.PlainSerializer(lambda value: round(value))]
-    SENT += [model(int, 2, pydantic.Field(1, serialization_alias="Field"))]
-    REFUSED += [
-        model(List[Rounded], [1.4]), model(Annotated[Rounded, pydantic.AfterValidator(lambda value: value * 2)], 1.4),
-        model(Annotated[pydantic.SecretStr, pydantic.PlainSerializer(lambda _: "x")], "hidden"),
-    ]
+Rounded = Annotated[float, pydantic.PlainSerializer(lambda value: round(value))]
+SENT += [model(int, 2, pydantic.Field(1, serialization_alias="Field"))]
+REFUSED += [
+    model(List[Rounded], [1.4]), model(Annotated[Rounded, pydantic.AfterValidator(lambda value: value * 2)], 1.4),
+    model(Annotated[pydantic.SecretStr, pydantic.PlainSerializer(lambda _: "x")], "hidden"),
+]
 
 
 @pytest.mark.parametrize("value", SENT)

@@ -8,7 +8,6 @@ import asyncio
 import collections
 import os
 import random
-import sys
 import zlib
 
 import clusterd
@@ -16,9 +15,8 @@ from clusterd.testing import Simulation
 
 FIRST, LAST = map(int, os.environ.get("SEEDS", "1-150").split("-"))
 LEAVES = ["run", "run", "fail", "call", "sleep", "signal", "signal_timeout", "random", "yield"]
-BRANCHES = ["sequence", "gather", "settle", "race", "timeout", "try", "finally", "as_completed", "cancel", "child"]
-if sys.version_info >= (3, 11):
-    BRANCHES.append("group")
+BRANCHES = ["sequence", "gather", "settle", "race", "timeout", "try", "finally", "as_completed", "cancel", "child",
+            "group"]
 
 
 def generate(rng, depth):

@@ -111,7 +111,6 @@ def test_the_children_of_a_step_can_be_terminated(tmp_path):
             worker.terminate()
 
 
-@pytest.mark.skipif(sys.version_info < (3, 11), reason="exception groups are new in Python 3.11")
 def test_exception_groups_and_exits_fail_only_their_call():
     import builtins
 

@@ -8,12 +8,12 @@ import decimal
 import enum
 import gc
 import random
-import sys
 import uuid
 import zoneinfo
 from typing import Dict, Generic, List, Literal, NamedTuple, Optional, Set, Tuple, TypedDict, TypeVar, Union
 
 import clusterd
+import pydantic
 import pytest
 from clusterd.definitions import definition_of
 from clusterd.execution import Blocked, replay
@@ -21,7 +21,6 @@ from clusterd.testing import Simulation
 
 T = TypeVar("T")
 DAY = datetime.timedelta(days=1)
-needs_task_group = pytest.mark.skipif(sys.version_info < (3, 11), reason="TaskGroup is new in Python 3.11")
 worker = clusterd.Worker()
 
 
@@ -89,17 +88,11 @@ def test_types_survive_the_round_trip():
     assert Simulation().run(round_trip, order) == order
 
 
-try:
-    import pydantic
-
-    class Model(pydantic.BaseModel):
-        when: datetime.datetime
-        sizes: List[Size]
-except ImportError:
-    Model = None
+class Model(pydantic.BaseModel):
+    when: datetime.datetime
+    sizes: List[Size]
 
 
-@pytest.mark.skipif(Model is None, reason="pydantic is not installed")
 def test_pydantic_models_survive_the_round_trip():
     async def workflow(ctx, model: Model) -> Model:
         return await ctx.run("same", lambda: model)
@@ -224,7 +217,6 @@ def test_asyncio_timers_locks_and_queues():
     assert test.run(workflow) == [list(range(6)), 6, "kept"]
 
 
-@needs_task_group
 def test_a_task_group_cancels_the_rest():
     async def workflow(ctx):
         try:

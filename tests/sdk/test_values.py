@@ -1,4 +1,4 @@
-"""A value arrives as it was sent, or is refused with the reason. Runs with pydantic 1 or 2, and with SQLAlchemy."""
+"""A value arrives as it was sent, or is refused with the reason."""
 
 import dataclasses
 import datetime
@@ -16,6 +16,7 @@ from typing import (
 
 import clusterd
 import pydantic
+import pydantic.v1
 import pytest
 import sqlalchemy
 import sqlalchemy.orm
@@ -26,11 +27,6 @@ from clusterd.writing import to_json
 from support import Journal, received
 
 T = TypeVar("T")
-V2 = hasattr(pydantic.BaseModel, "model_construct")
-if V2:
-    GenericModel = pydantic.BaseModel
-else:
-    from pydantic.generics import GenericModel
 
 
 class Login(pydantic.BaseModel):
@@ -55,10 +51,10 @@ class Order(pydantic.BaseModel):
 
 
 class Renamed(pydantic.BaseModel):
-    user_id: int = pydantic.Field(0, **{"serialization_alias" if V2 else "alias": "userId"})
+    user_id: int = pydantic.Field(0, serialization_alias="userId")
 
 
-class Page(GenericModel, Generic[T]):
+class Page(pydantic.BaseModel, Generic[T]):
     items: List[T]
 
 
@@ -191,7 +187,7 @@ def rows_with_a_total():
 @pytest.mark.parametrize("make", [
     lambda: Order(payment=CardPayment(cents=1, card="visa")),
     lambda: Order(payment=WebPayment(cents=1, address="192.0.2.1")),
-    lambda: Renamed(**{"user_id" if V2 else "userId": 5}),
+    lambda: Renamed(user_id=5),
     lambda: Page[Payment](items=[Payment(cents=1)]),
     lambda: Page(items=[decimal.Decimal("1.10")]),
     lambda: Loose(anything={1: (datetime.datetime(2030, 1, 1, tzinfo=zoneinfo.ZoneInfo("Asia/Tokyo")),)}),
@@ -207,7 +203,7 @@ def test_a_run_keeps_attributes_that_are_not_fields_and_which_fields_were_set():
     stamped.path, loose._cache = "/moved", 5
     (stamped, loose, order), _ = through_run([stamped, loose, Order(payment=Payment(cents=1))])
     assert (stamped.path, stamped._lock.locked(), loose._cache) == ("/moved", False, 5)
-    assert (order.model_dump if V2 else order.dict)(exclude_unset=True) == {"payment": {"cents": 1}}
+    assert order.model_dump(exclude_unset=True) == {"payment": {"cents": 1}}
 
 
 @pytest.mark.parametrize("text", ["page\0one", "\0\0", "\udc80 é \ud83d\ude00", "\\u0000"])
@@ -230,10 +226,7 @@ class Nested(pydantic.BaseModel):
     ticket: Ticket = pydantic.Field(default_factory=Ticket)
 
 
-if V2:
-    Payments = pydantic.RootModel[List[Payment]]
-else:
-    Payments = pydantic.create_model("Payments", __root__=(List[Payment], ...))
+Payments = pydantic.RootModel[List[Payment]]
 
 
 def set_fields(value):
@@ -244,7 +237,7 @@ def set_fields(value):
     ([Payment(cents=1), Payment(cents=2, note=None)], List[Payment]), ({5: Ticket()}, Dict[int, Optional[Ticket]]),
     (Box((1, Payment(cents=1))), Box[Tuple[int, Payment]]), ({"payment": Payment(cents=1)}, Wrapped),
     (Nested(byName={"a": [Payment(cents=1)]}, box=Page[Payment](items=[Payment(cents=2)])), Nested),
-    (Nested(), Union[int, Nested]), (Payments(**{"root" if V2 else "__root__": [Payment(cents=1)]}), Payments),
+    (Nested(), Union[int, Nested]), (Payments([Payment(cents=1)]), Payments),
 ])
 def test_set_fields_travel_beside_the_json(value, hint, caplog):
     got = received(value, hint)
@@ -260,7 +253,7 @@ def test_set_fields_travel_inside_a_set():
 def test_without_the_private_names_of_pydantic_a_model_is_assumed_to_validate(monkeypatch):
     model = pydantic.create_model("Plain", size=(int, 0))
     assert not records.validates(model)
-    monkeypatch.setattr(model, "__pydantic_decorators__" if V2 else "__validators__", None)
+    monkeypatch.setattr(model, "__pydantic_decorators__", None)
     assert records.validates(model)
 
 
@@ -277,9 +270,10 @@ def test_without_the_private_names_of_pydantic_a_model_is_assumed_to_validate(mo
     ({1: 1}, Dict[str, int], "the result['1'] must be str"),
     (rows_with_a_total(), Any, "as list instead of Rows, without total"),
     (Team(id=1), Any, "Team has no JSON form; use a dataclass, plain data or register_converter"),
+    (pydantic.v1.create_model("Old")(), Any, "Old is a model of pydantic 1; use pydantic 2"),
     (1 + 2j, Any, "the converter for complex does not restore it"),
     (Price(100), Price, "the result.cents would arrive as 144 instead of 120"),
-    *[(Order(payment=CardPayment(cents=1, card="visa")), Order, "the result.payment")] * V2,  # It omits the card.
+    (Order(payment=CardPayment(cents=1, card="visa")), Order, "the result.payment"),  # It omits the card.
     (Puppy("Rex", 9), Dog, "without weeks"),
     (Puppy("Rex", 9), Union[Cat, int], "but is the Puppy"),
     ({"name": "Rex"}, Union[Cat, Dog], "fits Cat and Dog equally"),
@@ -486,7 +480,7 @@ CLOCK = {"now": 0}
 class Bid(pydantic.BaseModel):
     until: int
 
-    @(pydantic.field_validator if V2 else pydantic.validator)("until")
+    @pydantic.field_validator("until")
     def is_open(cls, until):
         if until < CLOCK["now"]:
             raise ValueError("too late")

@@ -41,7 +41,7 @@ UNCLAIMED_SECONDS = 30.0
 ANSWER_COMMANDS = 2000
 ANSWER_BYTES = 3 << 20
 NUMBERS = (type(None), int, bool)
-JournalReader = Callable[[Mapping[str, Any], int], Any]
+JournalReader = Callable[[Mapping[str, Any], int], tuple[list[Entry], int]]
 
 
 def origin_of(assignment: Mapping[str, Any]) -> dict[str, Any]:

@@ -1,32 +1,19 @@
 """Reads the signatures and annotations of the program's functions and classes.
 
-From Python 3.14 on, reading an annotation evaluates it. That must wait until the module has defined all its classes.
+Reading an annotation evaluates it. That must wait until the module has defined all its classes.
 """
 
 from __future__ import annotations
 
 import inspect
-import sys
 import types
 import typing
+from annotationlib import Format, get_annotations
 from typing import Any, Callable
 
-ANNOTATIONS = "__annotate__" if sys.version_info >= (3, 14) else "__annotations__"  # Reading it evaluates nothing.
 
-if sys.version_info >= (3, 14):
-    from annotationlib import Format, get_annotations
-
-    def signature_of(function: Callable[..., Any], follow_wrapped: bool = True) -> inspect.Signature:
-        return inspect.signature(function, follow_wrapped=follow_wrapped, annotation_format=Format.FORWARDREF)
-
-    def _written(function: Any) -> dict[str, Any]:
-        return get_annotations(function, format=Format.FORWARDREF)
-else:
-    def signature_of(function: Callable[..., Any], follow_wrapped: bool = True) -> inspect.Signature:
-        return inspect.signature(function, follow_wrapped=follow_wrapped)
-
-    def _written(function: Any) -> dict[str, Any]:
-        return dict(getattr(function, "__annotations__", {}))
+def signature_of(function: Callable[..., Any], follow_wrapped: bool = True) -> inspect.Signature:
+    return inspect.signature(function, follow_wrapped=follow_wrapped, annotation_format=Format.FORWARDREF)
 
 
 def hints_of(owner: Any, skipped: str = "", with_limits: bool = True) -> dict[str, Any]:
@@ -35,8 +22,9 @@ def hints_of(owner: Any, skipped: str = "", with_limits: bool = True) -> dict[st
         if not inspect.isroutine(owner):
             return typing.get_type_hints(owner, include_extras=with_limits)
         function = inspect.unwrap(owner)
+        written = get_annotations(owner, format=Format.FORWARDREF)
         others = types.SimpleNamespace(
-            __annotations__={name: hint for name, hint in _written(owner).items() if name != skipped},
+            __annotations__={name: hint for name, hint in written.items() if name != skipped},
             __type_params__=getattr(function, "__type_params__", ()),
         )
         return typing.get_type_hints(others, getattr(function, "__globals__", {}), include_extras=with_limits)

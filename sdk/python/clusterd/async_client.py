@@ -8,7 +8,8 @@ import functools
 import itertools
 import ssl
 from typing import (
-    TYPE_CHECKING, Any, AsyncIterator, Awaitable, Callable, Coroutine, Iterator, Mapping, Sequence, overload,
+    TYPE_CHECKING, Any, AsyncIterator, Awaitable, Callable, Concatenate, Coroutine, Iterator, Mapping, ParamSpec,
+    Sequence, overload,
 )
 
 from . import surroundings
@@ -28,12 +29,10 @@ from .threads import in_thread
 from .transport import Seconds
 
 if TYPE_CHECKING:
-    from typing_extensions import Concatenate, ParamSpec
-
     from .context import Context
     from .definitions import Task
 
-    P = ParamSpec("P")
+P = ParamSpec("P")
 
 
 def _counted() -> contextlib.AbstractAsyncContextManager[object]:

@@ -381,7 +381,7 @@ class Code:
         except GeneratorExit:
             raise
         except asyncio.CancelledError as error:
-            if self.call._is_cancelled or getattr(asyncio.current_task(), "cancelling", bool)():  # From Python 3.11.
+            if self.call._is_cancelled or ((task := asyncio.current_task()) and task.cancelling()):
                 raise
             return self._failed(error)
         except BaseException as error:

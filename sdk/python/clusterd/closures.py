@@ -15,7 +15,7 @@ import types
 from copy import copy as shallow_copy
 from typing import Any, Callable, Iterator
 
-from .annotations import ANNOTATIONS, signature_of
+from .annotations import signature_of
 from .logs import warn
 from .middleware import Middleware
 from .records import ATOMS
@@ -177,7 +177,7 @@ class Capture:
         if value.__kwdefaults__:
             copy.__kwdefaults__ = {name: self._copy(each) for name, each in value.__kwdefaults__.items()}
         copy.__qualname__, copy.__dict__ = value.__qualname__, vars(value)
-        setattr(copy, ANNOTATIONS, getattr(value, ANNOTATIONS))
+        copy.__annotate__ = value.__annotate__  # Reading `__annotations__` would evaluate them.
         return copy
 
     def _copy_cell(self, cell: Any) -> Any:

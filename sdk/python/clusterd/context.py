@@ -11,7 +11,8 @@ import os
 import threading
 import uuid
 from typing import (
-    TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, Mapping, NoReturn, Sequence, Type, TypeVar, overload,
+    TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, Mapping, NoReturn, ParamSpec, Sequence, Type, TypeVar,
+    overload,
 )
 
 from .asyncio_private import running_loop
@@ -31,13 +32,10 @@ from .values import MILLISECOND, describe_hint
 from .writing import to_json
 
 if TYPE_CHECKING:
-    from typing_extensions import ParamSpec
-
     from .definitions import Task
     from .execution import Execution
 
-    P = ParamSpec("P")
-
+P = ParamSpec("P")
 A = TypeVar("A")
 B = TypeVar("B")
 C = TypeVar("C")

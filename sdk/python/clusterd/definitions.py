@@ -16,7 +16,7 @@ import re
 import types
 import typing
 import weakref
-from typing import TYPE_CHECKING, Any, Callable, Mapping, NamedTuple, Protocol, Sequence, TypeVar
+from typing import TYPE_CHECKING, Any, Callable, Mapping, NamedTuple, Protocol, Sequence
 
 from . import values
 from .annotations import hints_of, signature_of
@@ -42,12 +42,7 @@ Parameter = inspect.Parameter
 _of_methods: weakref.WeakValueDictionary[Any, Definition] = weakref.WeakValueDictionary()  # They take no attributes.
 
 if TYPE_CHECKING:
-    from typing_extensions import ParamSpec
-
-    P = ParamSpec("P")
-    R = TypeVar("R", covariant=True)
-
-    class Task(Protocol[P, R]):
+    class Task[**P, R](Protocol):
         """What `@worker.task` returns, for type checkers."""
 
         __clusterd__: Definition
@@ -138,7 +133,7 @@ class Definition:
 
     @functools.cached_property
     def has_result_limits(self) -> bool:
-        return typing.Annotated in map(typing.get_origin, values.all_hints([self.result]))
+        return any(typing.get_origin(hint) is typing.Annotated for hint in values.all_hints([self.result]))
 
     @functools.cached_property
     def takes_json(self) -> bool:
@@ -281,12 +276,12 @@ def _type(hint: Any, enclosing: tuple[Any, ...]) -> Any:
     if kind in SCALARS or kind in values.TEXTS:
         return SCALARS.get(kind, "text")
     if kind is typing.Literal or (isinstance(kind, type) and issubclass(kind, enum.Enum)):
-        choices = to_json(list(parts or kind))
+        choices = to_json(list(parts or typing.cast(Any, kind)))
         return {"enum": choices} if choices and all(isinstance(choice, str) for choice in choices) else "json"
     if values.fields(kind) is not None:
         return _record(kind, (*enclosing, hint))
     inner = [_type(part, enclosing) for part in parts if part is not Ellipsis and part is not values.NONE]
-    if kind in values.UNIONS:
+    if kind is typing.Union:
         return {"optional": inner[0]} if len(inner) == 1 and inner[0] != "json" else "json"
     if kind in values.SEQUENCES or kind in (set, frozenset) or (kind is tuple and Ellipsis in parts):
         return {"list": inner[0] if inner else "json"}

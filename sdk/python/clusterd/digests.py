@@ -24,7 +24,7 @@ def _outline(hint: Any, seen: list[Any]) -> Any:
         return hint
     kind = typing.get_origin(hint) or hint
     parts = [_outline(part, seen) for part in typing.get_args(hint)]
-    if kind in values.UNIONS or kind is typing.Literal:
+    if kind is typing.Union or kind is typing.Literal:
         return sorted(map(repr, parts))
     if isinstance(kind, enum.EnumMeta):
         return sorted(repr(member.value) for member in typing.cast(Any, kind))

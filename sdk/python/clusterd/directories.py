@@ -36,10 +36,6 @@ class Directory(TypedDict):
     empty: list[str]
 
 
-files.allow_in_models(DirectoryEntry)
-files.allow_in_models(Directory)
-
-
 def check_name(name: str) -> str:
     if name in ("", "..") or Path(name).name != name or "\0" in name:
         raise NonRetryableError(f"{name!r} cannot be the name of a file or directory")

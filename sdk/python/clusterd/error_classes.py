@@ -32,7 +32,7 @@ def split(traceback: str) -> tuple[str, list[str]]:
     return (before, names.split()) if label and "\n" not in names else (traceback, [])
 
 
-def _subclasses(kind: type) -> Iterator[type]:
+def _subclasses(kind: type[object]) -> Iterator[type]:
     for each in kind.__subclasses__():
         if not issubclass(each, StepError):
             yield each

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import datetime
 import traceback
 from typing import Any, TypeVar
@@ -166,14 +165,14 @@ class DefinitionWarning(UserWarning):
     """The cluster accepted a definition, but found something in it that is probably a mistake."""
 
 
-class SignalTimeout(*{TimeoutError: 0, asyncio.TimeoutError: 0}):  # type: ignore[misc]
-    """Both kinds of TimeoutError, which are different classes before Python 3.11."""
+class SignalTimeout(TimeoutError):
+    """A signal or a reply did not arrive in time."""
 
 
 def leaves(error: BaseException) -> list[BaseException]:
     """Returns the members of an exception group, at any depth, or else the exception itself."""
-    if any(kind.__name__ == "BaseExceptionGroup" for kind in type(error).__mro__):
-        return [leaf for member in getattr(error, "exceptions") for leaf in leaves(member)]
+    if isinstance(error, BaseExceptionGroup):
+        return [leaf for member in error.exceptions for leaf in leaves(member)]
     return [error]
 
 

@@ -6,10 +6,9 @@ import hashlib
 import os
 import re
 import stat
-import sys
 import uuid
 from pathlib import Path
-from typing import Any, BinaryIO, TypedDict, get_type_hints
+from typing import Any, BinaryIO, TypedDict
 
 from .connection import Response
 from .errors import Error
@@ -31,22 +30,6 @@ class File(_Content, total=False):
     """A value of the type File. `mode` has its permissions in octal, such as "755", and is absent for 644."""
 
     mode: str
-
-
-def allow_in_models(kind: Any, optional: str = "") -> None:
-    """Before Python 3.12, pydantic 2 refuses a TypedDict of the module `typing` unless that describes itself."""
-    def describe(_: Any, handler: Any) -> dict[str, Any]:
-        fields = {
-            name: {"type": "typed-dict-field", "schema": handler.generate_schema(hint), "required": name != optional}
-            for name, hint in get_type_hints(kind).items()
-        }
-        return {"type": "typed-dict", "fields": fields}
-
-    if sys.version_info < (3, 12):
-        kind.__get_pydantic_core_schema__ = staticmethod(describe)
-
-
-allow_in_models(File, optional="mode")
 
 
 def is_file_mode(kind: Any, field: str) -> bool:

@@ -116,7 +116,7 @@ async def follow_async(transport: Transport, prepare: Callable[[], Feed], blocks
 async def _within(seconds: float, work: Awaitable[T]) -> T:
     try:
         return await asyncio.wait_for(work, seconds)
-    except (asyncio.TimeoutError, asyncio.IncompleteReadError, asyncio.LimitOverrunError) as error:
+    except (TimeoutError, asyncio.IncompleteReadError, asyncio.LimitOverrunError) as error:
         raise ConnectionError("the node stopped responding") from error
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextvars
-import copy
 import importlib
 from typing import Annotated, Any, Callable, Sequence, TypeVar
 
@@ -28,31 +27,19 @@ def enforcing(function: Callable[..., T], *arguments: Any) -> T:
         _are_enforced.reset(token)
 
 
-def _library_of(limit: Any) -> str:
-    module = type(limit).__module__
-    return "pydantic.v1" if module.startswith("pydantic.v1") else module.partition(".")[0]
-
-
 def _make_check(kind: type, limit: Any) -> Check | None:
-    name = _library_of(limit)
-    if name not in ("pydantic", "pydantic.v1", "annotated_types", "msgspec"):
+    name = type(limit).__module__.partition(".")[0]
+    if name not in ("pydantic", "annotated_types", "msgspec"):
         return None
     library: Any = importlib.import_module("pydantic" if name == "annotated_types" else name)
     base = kind if kind in BUILTINS or kind.__module__ in ("decimal", "datetime", "uuid") else Any
     if name == "msgspec":
         return lambda value: library.convert(value, Annotated[base, limit])
-    if hasattr(library, "TypeAdapter"):
-        parts = limit.metadata if isinstance(limit, library.fields.FieldInfo) else [limit]
-        annotated: Any = Annotated
-        return library.TypeAdapter(annotated[(base, *parts)]).validate_python if parts else None
-    if name == "annotated_types":
-        raise TypeError(f"only pydantic 2 can check {limit!r}")
-    if not isinstance(limit, library.fields.FieldInfo) or not limit.get_constraints():
-        return None
-    field = copy.copy(limit)
-    field.alias = None
-    model = library.create_model("Limited", value=(list[Any] if base is list else base, field))
-    return lambda value: model(value=value).value
+    if not hasattr(library, "TypeAdapter") or type(limit).__module__.startswith("pydantic.v1"):
+        raise TypeError("it is a limit of pydantic 1; use pydantic 2")
+    parts = limit.metadata if isinstance(limit, library.fields.FieldInfo) else [limit]
+    annotated: Any = Annotated
+    return library.TypeAdapter(annotated[(base, *parts)]).validate_python if parts else None
 
 
 def check(value: Any, hint: Any, limits: Sequence[Any]) -> None:

@@ -71,9 +71,9 @@ def handling(loop: Loop) -> tuple[bool, bool]:
     error, task = sys.exc_info()[1], asyncio.current_task(loop)
     cleans_up, handles_failure = getattr(task, "handling", (False, False))
     if error is not None:
-        handles_failure = not isinstance(error, (TimeoutError, asyncio.TimeoutError))
+        handles_failure = not isinstance(error, TimeoutError)
         for _ in range(CONTEXT_DEPTH):
-            if error is None or isinstance(error, (asyncio.CancelledError, asyncio.TimeoutError)):
+            if error is None or isinstance(error, (asyncio.CancelledError, TimeoutError)):
                 break
             error = error.__context__
         cleans_up = cleans_up or isinstance(error, asyncio.CancelledError)

@@ -17,9 +17,9 @@ import json
 import time
 from typing import Any, Awaitable, Callable, Iterator, Mapping, NamedTuple
 
-import agents  # type: ignore[import]
-from agents.tool import invoke_function_tool  # type: ignore[import]
-from openai.types.responses import Response  # type: ignore[import]
+import agents  # type: ignore[import-not-found]
+from agents.tool import invoke_function_tool  # type: ignore[import-not-found]
+from openai.types.responses import Response  # type: ignore[import-not-found]
 
 from .agent_context import AgentContext, Change, Snapshot
 from .calls import current_call

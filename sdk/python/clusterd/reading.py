@@ -44,7 +44,7 @@ def _plan(hint: Any) -> tuple[Any, Callable[..., Any], Any, tuple[Any, ...]]:
         method = Reader._annotated
     elif converters.converter_for(kind):
         method = Reader._converted
-    elif kind in values.UNIONS:
+    elif kind is typing.Union:
         method, parts = Reader._union, tuple(each for each in parts if each is not NONE)
         kind = len(parts) < len(typing.get_args(hint))
     elif kind is typing.Literal:
@@ -261,10 +261,6 @@ class Reader(RecordReader):
         node = self.node(found)
         if isinstance(kind, type) and "class" in node and (subclass := find_subclass(kind, node["class"])):
             return self.read(data, found, subclass, strict)
-        if self.in_model and isinstance(kind, type) and kind.__module__.startswith("pydantic") and (
-            base := next((each for each in kind.__mro__ if each in ATOMS or each in values.TEXTS), None)
-        ):
-            return self.read(data, found, base, strict)  # Pydantic 1 makes such a subclass for a limit.
         value = self.natural(data, found, self.is_exact)
         if self.in_model:
             return self.for_validation(value)

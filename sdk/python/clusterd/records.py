@@ -1,4 +1,4 @@
-"""Reads and writes the attributes of dataclasses and of pydantic 1 and 2 models, without importing pydantic.
+"""Reads and writes the attributes of dataclasses and of pydantic models, without importing pydantic.
 
 The declared fields of a class say what a record has, and they are read by ordinary access, because an ORM may load one
 only then. A column that a query has left out is not read. No other module uses a private name of pydantic.
@@ -25,8 +25,7 @@ TAG = "$python"
 UNREADABLE = "$unreadable"  # In this member, release 0.10 listed the fields of a record that it could not read.
 HOOKS = ("__post_init__", "model_post_init", "__get_validators__", "__get_pydantic_core_schema__")
 OWN_HOOKS = ("pydantic", f"{__package__}.")  # The modules whose hooks only check types.
-LISTS = ("__validators__", "__pre_root_validators__", "__post_root_validators__")  # In pydantic 1.
-DECORATORS = ("validators", "field_validators", "root_validators", "model_validators")  # In pydantic 2.
+DECORATORS = ("validators", "field_validators", "root_validators", "model_validators")
 BY_NAME = ("populate_by_name", "validate_by_name")  # These settings let a field with an alias keep its name too.
 CLOCK_TYPES = ("FutureDate", "FutureDatetime", "PastDate", "PastDatetime")
 
@@ -66,7 +65,9 @@ def _are_plain(items: Iterable[Any], floats: tuple[float, float] | None) -> bool
 
 @functools.lru_cache(maxsize=1024)
 def _is_model(kind: Any) -> bool:
-    return any(base.__name__ == "BaseModel" and base.__module__.startswith("pydantic") for base in kind.__mro__)
+    return any(base.__name__ == "BaseModel" and base.__module__ == "pydantic.main" for base in kind.__mro__) and (
+        hasattr(kind, "model_construct")  # Pydantic 1 lacks it.
+    )
 
 
 def is_model(kind: Any) -> bool:
@@ -95,13 +96,7 @@ def is_secret(value: Any) -> bool:
 
 def model_fields(kind: Any) -> Mapping[str, Any]:
     found: Mapping[str, Any] | None = vars(kind).get("__pydantic_fields__")  # The public name is slow from 2.10 on.
-    if found is None:
-        found = kind.model_fields if hasattr(kind, "model_construct") else kind.__fields__
-    return found
-
-
-def field_hint(field: Any) -> Any:
-    return getattr(field, "outer_type_", None) or getattr(field, "annotation", Any)
+    return kind.model_fields if found is None else found
 
 
 @functools.lru_cache(maxsize=1024)
@@ -109,11 +104,11 @@ def names_in_json(kind: Any) -> dict[str, list[str]]:
     """The names that each field of a record may have in JSON. The field of a root model has none."""
     if not is_model(kind):
         return {field.name: [field.name] for field in dataclasses.fields(kind)}
-    if "__root__" in model_fields(kind) or any(base.__name__ == "RootModel" for base in kind.__mro__):
+    if any(base.__name__ == "RootModel" for base in kind.__mro__):
         return {name: [] for name in model_fields(kind)}
     return {
-        name: [name, *(each for each in (field.alias, getattr(field, "validation_alias", None),
-                                         getattr(field, "serialization_alias", None)) if isinstance(each, str))]
+        name: [name, *(each for each in (field.alias, field.validation_alias, field.serialization_alias)
+                       if isinstance(each, str))]
         for name, field in model_fields(kind).items()
     }
 
@@ -125,16 +120,12 @@ def field_of(kind: Any, name: str) -> Any:
 def is_required(kind: Any, name: str) -> bool:
     """Whether a model has this field, and no default for it."""
     field = field_of(kind, name)
-    return bool(field.is_required() if hasattr(field, "is_required") else getattr(field, "required", False))
+    return field is not None and bool(field.is_required())
 
 
 def reads_member(kind: Any, name: str, member: str) -> bool:
     """Whether a model takes the value of the field `name` from this member of its JSON."""
-    field = model_fields(kind)[name]
-    if hasattr(kind, "model_construct"):
-        alias, by_name = field.validation_alias, any(map(kind.model_config.get, BY_NAME))
-    else:
-        alias, by_name = field.alias, kind.__config__.allow_population_by_field_name
+    alias, by_name = model_fields(kind)[name].validation_alias, any(map(kind.model_config.get, BY_NAME))
     return member in _first_members(alias or name) or (by_name and member == name)
 
 
@@ -143,14 +134,14 @@ def alias_choices(kind: Any) -> dict[str, str]:
     fields = model_fields(kind).items() if is_model(kind) else ()
     return {
         choice: name for name, field in fields
-        for choice in getattr(getattr(field, "validation_alias", None), "choices", ()) if isinstance(choice, str)
+        for choice in getattr(field.validation_alias, "choices", ()) if isinstance(choice, str)
     }
 
 
 def reads_path(kind: Any, member: str) -> bool:
     """Whether an AliasPath or AliasChoices of a model's field begins with this member."""
     fields = model_fields(kind).values() if is_model(kind) else ()
-    return any(member in _first_members(getattr(each, "validation_alias", None)) for each in fields)
+    return any(member in _first_members(each.validation_alias) for each in fields)
 
 
 def _first_members(alias: Any) -> list[Any]:
@@ -169,8 +160,8 @@ def validates(kind: type) -> bool:
     if kind.__module__.startswith("pydantic") and not is_model(kind):
         return kind.__name__ in CLOCK_TYPES or kind.__name__.endswith("Validator")
     decorators = getattr(kind, "__pydantic_decorators__", None)
-    found = [getattr(kind, name, None) for name in LISTS], [getattr(decorators, name, None) for name in DECORATORS]
-    if any(map(any, found)) or (is_model(kind) and all(None in each for each in found)):
+    found = [getattr(decorators, name, None) for name in DECORATORS]
+    if any(found) or (is_model(kind) and None in found):
         return True
     return _has_hooks(kind)
 
@@ -183,7 +174,7 @@ def _has_hooks(kind: type) -> bool:
 def _annotations(kind: Any, name: str) -> list[type]:
     """The classes of the types and the metadata in a field's annotation, except for nested models."""
     field = model_fields(kind).get(name)
-    parts = [field_hint(field), *getattr(field, "metadata", ())]
+    parts = [getattr(field, "annotation", Any), *getattr(field, "metadata", ())]
     for part in parts:
         inner = [*typing.get_args(part), getattr(part, "__value__", None)]
         parts += [each for each in inner if not any(each is seen for seen in parts)]
@@ -199,8 +190,7 @@ def _is_decorated(kind: Any, name: str, groups: tuple[str, ...]) -> bool:
 
 def serializes_field(kind: Any, name: str) -> bool:
     """Whether a model declares a serializer or a JSON encoder for this field."""
-    is_new = hasattr(kind, "model_construct")
-    encoders = kind.model_config.get("json_encoders") if is_new else kind.__config__.json_encoders
+    encoders = kind.model_config.get("json_encoders")
     return _is_decorated(kind, name, ("field_serializers",)) or any(
         each.__name__ in ("PlainSerializer", "WrapSerializer") or each in (encoders or ())
         for each in _annotations(kind, name)
@@ -208,27 +198,20 @@ def serializes_field(kind: Any, name: str) -> bool:
 
 
 def model_text(model: Any) -> str:
-    text: str = (getattr(model, "model_dump_json", None) or model.json)(by_alias=True)
+    text: str = model.model_dump_json(by_alias=True)
     return text
 
 
 def read_model(kind: Any, text: str) -> Any:
-    return (getattr(kind, "model_validate_json", None) or kind.parse_raw)(text)
-
-
-def whole_hint(field: Any) -> Any:
-    """Pydantic 1 keeps it apart from the annotation that a field may be None."""
-    return typing.Optional[field_hint(field)] if getattr(field, "allow_none", False) else field_hint(field)
+    return kind.model_validate_json(text)
 
 
 def model_default(kind: Any, name: str) -> Any:
-    field = model_fields(kind)[name]
-    return field.get_default(call_default_factory=True) if hasattr(kind, "model_construct") else field.get_default()
+    return model_fields(kind)[name].get_default(call_default_factory=True)
 
 
 def allows_extras(kind: Any) -> bool:
-    extra = kind.model_config.get("extra") if hasattr(kind, "model_construct") else kind.__config__.extra
-    return bool(extra == "allow")
+    return bool(kind.model_config.get("extra") == "allow")
 
 
 def runs_code(kind: Any) -> bool:
@@ -247,7 +230,7 @@ def runs_code(kind: Any) -> bool:
 def _input_names(kind: Any) -> dict[str, str]:
     """The member from which a model reads each field, as far as that is not the field's name."""
     return {
-        name: _first_members(getattr(field, "validation_alias", None) or field.alias)[0]
+        name: _first_members(field.validation_alias or field.alias)[0]
         for name, field in model_fields(kind).items() if not reads_member(kind, name, name)
     }
 
@@ -258,27 +241,18 @@ def validated_model(kind: Any, fields: Mapping[str, Any]) -> Any:
         fields = {names.get(name, name): part for name, part in fields.items()}
     if may_skip_validation(kind) or [] in names_in_json(kind).values():
         return kind(**fields)
-    return (getattr(kind, "model_validate", None) or kind.parse_obj)(fields)
+    return kind.model_validate(fields)
 
 
 def unvalidated_model(kind: Any, fields: Mapping[str, Any]) -> Any:
     if hasattr(kind, "_sa_class_manager"):  # Only the constructor gives a table of SQLModel its state.
         return kind(**fields)
-    return (getattr(kind, "model_construct", None) or kind.construct)(**fields)
-
-
-@functools.lru_cache(maxsize=1024)
-def _state_of(kind: Any) -> tuple[bool, bool]:
-    return hasattr(kind, "model_construct"), allows_extras(kind)
+    return kind.model_construct(**fields)
 
 
 def bare_model(kind: Any, fields: dict[str, Any]) -> Any:
     """Builds a model as unpickling does. All of `fields` count as set."""
-    model, (is_new, has_extras) = object.__new__(kind), _state_of(kind)
-    if not is_new:
-        model.__setstate__({"__dict__": fields, "__fields_set__": set(fields)})
-        return model
-    given = set(fields)
+    model, given, has_extras = object.__new__(kind), set(fields), allows_extras(kind)
     extras = {name: fields.pop(name) for name in list(fields) if name not in model_fields(kind)} if has_extras else None
     model.__setstate__({
         "__dict__": fields, "__pydantic_fields_set__": given, "__pydantic_extra__": extras,
@@ -298,7 +272,7 @@ def with_fields(model: Any, fields: Mapping[str, Any]) -> Any:
 
 def given_fields(model: Any) -> set[str]:
     """The fields that did not get their default. Changing the set changes the model."""
-    found: set[str] = model.model_fields_set if hasattr(model, "model_construct") else model.__fields_set__
+    found: set[str] = model.model_fields_set
     return found
 
 
@@ -310,7 +284,7 @@ def excluded_fields(kind: Any) -> list[str]:
 @functools.lru_cache(maxsize=1024)
 def _excluded_fields(kind: Any) -> list[str]:
     found = model_fields(kind) if is_model(kind) else {}
-    return [name for name, field in found.items() if getattr(field, "field_info", field).exclude is True]
+    return [name for name, field in found.items() if field.exclude is True]
 
 
 @functools.lru_cache(maxsize=1024)
@@ -335,7 +309,7 @@ def read_fields(record: Any) -> tuple[dict[str, Any], dict[str, Exception]]:
         known: Collection[str] = (declared := model_fields(kind))
         if vars(record).keys() == declared.keys() and not getattr(record, "__pydantic_extra__", None):
             return dict(vars(record)), {}
-        found = {  # Pydantic 1 keeps extra members there. A relationship of SQLModel is not one.
+        found = {  # A relationship of SQLModel is not a field.
             name: value for name, value in vars(record).items()
             if name in known or (name in given_fields(record) and not _has_descriptor(kind, name))
         }
@@ -374,10 +348,7 @@ def _adapter(kind: Any, name: str) -> Any:
 
 def as_declared(kind: Any, name: str, data: Any) -> Any:
     """Converts the JSON of a model's field to its annotated type, without the model's own validators."""
-    if hasattr(kind, "model_construct"):
-        return _adapter(kind, name).validate_json(json.dumps(data))
-    tools = sys.modules[type(model_fields(kind)[name]).__module__.rpartition(".")[0]]  # It may be pydantic.v1.
-    return tools.parse_obj_as(model_fields(kind)[name].outer_type_, data)
+    return _adapter(kind, name).validate_json(json.dumps(data))
 
 
 def other_attributes(record: Any, fields: Mapping[str, Any]) -> dict[str, Any]:
@@ -405,8 +376,7 @@ def generic_parts(kind: Any) -> tuple[Any, tuple[Any, ...]]:
     """Splits a model such as Page[Item] into Page and (Item,). Any other class has no arguments."""
     if "[" not in kind.__name__:
         return kind, ()
-    assigned = getattr(sys.modules.get("pydantic.generics"), "__dict__", {}).get("_assigned_parameters", {})
-    arguments = getattr(kind, "__pydantic_generic_metadata__", {}).get("args") or assigned.get(kind, {}).values()
+    arguments = getattr(kind, "__pydantic_generic_metadata__", {}).get("args") or ()
     return next(base for base in kind.__mro__ if "[" not in base.__name__), tuple(arguments)
 
 

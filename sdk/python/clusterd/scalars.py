@@ -15,19 +15,22 @@ def is_missing(value: Any) -> bool:
     return value is not None and (value is getattr(pandas, "NaT", None) or value is getattr(pandas, "NA", None))
 
 
+def _is_instance(value: Any, module: str, name: str) -> bool:
+    return isinstance(value, getattr(sys.modules.get(module), name, ()))
+
+
 def has_nanoseconds(value: Any) -> bool:
     """Whether it is a Timestamp or Timedelta with digits that its base class cannot hold."""
-    pandas = sys.modules.get("pandas")
-    if isinstance(value, getattr(pandas, "Timestamp", ())):
+    if _is_instance(value, "pandas", "Timestamp"):
         return bool(value.nanosecond)
-    return isinstance(value, getattr(pandas, "Timedelta", ())) and bool(value.nanoseconds)
+    return _is_instance(value, "pandas", "Timedelta") and bool(value.nanoseconds)
 
 
 def to_builtin(value: Any) -> Any:
     """Returns the None, bool, int or float with the same meaning, or else the value itself."""
     if is_missing(value):
         return None
-    if not isinstance(value, getattr(sys.modules.get("numpy"), "generic", ())):
+    if not _is_instance(value, "numpy", "generic"):
         return value
     if value.dtype.kind in "biu":  # By its class, timedelta64 is an integer too.
         return value.item()

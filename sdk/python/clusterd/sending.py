@@ -35,7 +35,7 @@ class Packed(NamedTuple):
 
 
 class _CycleError(RecursionError, ValueError):
-    """Programs catch the first for a dataclass, and the second for a model of pydantic 2."""
+    """Programs catch the first for a dataclass, and the second for a pydantic model."""
 
 
 def types_member(name: str) -> str:

@@ -21,8 +21,8 @@ def _outline(hint: Any) -> str:
     kind, parts = typing.get_origin(hint) or hint, typing.get_args(hint)
     if kind is typing.Annotated or hasattr(hint, "__supertype__"):
         return _outline(parts[0] if parts else hint.__supertype__)
-    if kind in values.UNIONS or kind is typing.Literal:
-        return "|".join(sorted(map(_outline if kind in values.UNIONS else repr, parts)))
+    if kind is typing.Union or kind is typing.Literal:
+        return "|".join(sorted(map(_outline if kind is typing.Union else repr, parts)))
     name = "Any" if kind is Any else getattr(kind, "__name__", type(kind).__name__)
     return f"{name}[{','.join(map(_outline, parts))}]"
 
@@ -51,14 +51,14 @@ class Shape:
         self.has_relationships = rows.has_relationships(kind)
         # Building it runs code of the program, which may change its fields or give it other attributes.
         self.runs_code = records.runs_code(kind) if not self.is_tuple else "_fields" not in vars(kind)
-        self.has_extras = hasattr(kind, "model_extra") and records.allows_extras(kind)  # They are not in `vars`.
+        self.has_extras = self.is_model and records.allows_extras(kind)  # They are not in `vars`.
         self.is_simple = not (self.runs_code or self.excluded or self.is_tuple or self.is_root)
 
     @functools.cached_property
     def hints(self) -> Mapping[str, Any]:
         """Raises TypeError if an annotation cannot be evaluated."""
         if self.is_model:
-            return {name: records.whole_hint(field) for name, field in records.model_fields(self.kind).items()}
+            return {name: field.annotation for name, field in records.model_fields(self.kind).items()}
         known = values.fields(self.kind) or {}
         return {name: _inherited(self.kind, name, hint) for name, (hint, _) in known.items()}
 

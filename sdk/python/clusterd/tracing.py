@@ -19,8 +19,8 @@ import re
 import secrets
 from typing import Any, Awaitable, Callable, Iterator, Mapping, NamedTuple
 
-from opentelemetry import context, trace  # type: ignore[import]
-from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator  # type: ignore[import]
+from opentelemetry import context, trace
+from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator
 
 from .calls import Call
 from .context import Context
@@ -62,7 +62,7 @@ class _Root(_Place):
         return secrets.randbits(64) or 1
 
 
-class _FunctionSpan(trace.NonRecordingSpan):  # type: ignore[misc]
+class _FunctionSpan(trace.NonRecordingSpan):
     """The parent of the spans that a function opens. It is not sampled during a replay, so they are not repeated."""
 
     def __init__(self, ctx: Context, own: Any) -> None:
@@ -136,7 +136,8 @@ class Tracing(Middleware):
 
     @contextlib.contextmanager
     def step(self, call: Call) -> Iterator[None]:
-        place, tracer = self._place(call.instance, call._assignment), self._tracer
+        place = self._place(call.instance, call._assignment)
+        tracer: Any = self._tracer
         parent = trace.set_span_in_context(place.span)
         if call._assignment.get("no_function"):  # No worker emits a span for a plain task or a .flow workflow.
             parent = place.parent
@@ -172,7 +173,7 @@ class Tracing(Middleware):
         return await proceed()
 
     def _emit(self, ctx: Context, place: _Place, started_ms: int, end: Mapping[str, Any]) -> None:
-        tracer = copy.copy(trace.get_tracer("clusterd", tracer_provider=self._provider))
+        tracer: Any = copy.copy(trace.get_tracer("clusterd", tracer_provider=self._provider))
         parent = place.parent
         if ctx._execution.origin.get("retried"):  # The span of its first ending has been emitted.
             parent = trace.set_span_in_context(place.span)

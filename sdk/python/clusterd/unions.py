@@ -24,7 +24,7 @@ def declared(kind: Any) -> dict[str, Any]:
 
 
 def has_literal(kind: Any) -> bool:
-    return typing.Literal in map(typing.get_origin, declared(kind).values())
+    return any(typing.get_origin(hint) is typing.Literal for hint in declared(kind).values())
 
 
 def reproduces(data: Any, value: Any) -> bool:

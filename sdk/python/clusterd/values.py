@@ -16,7 +16,6 @@ import functools
 import pathlib
 import re
 import sys
-import types
 import typing
 import uuid
 from typing import Any, Callable, Iterable, Iterator, Mapping
@@ -27,9 +26,7 @@ from .records import is_model
 
 UNSTORABLE = re.compile("([\0\ud800-\udfff])")  # The characters that a cluster refuses.
 NONE = type(None)
-OWN_CHECKS = ("__pydantic_validator__", "__pydantic_model__")  # A dataclass of pydantic enforces its own limits.
 MILLISECOND = datetime.timedelta(milliseconds=1)
-UNIONS = (typing.Union, getattr(types, "UnionType", typing.Union))
 SEQUENCES = (list, collections.abc.Sequence, collections.abc.Iterable, collections.abc.Collection)
 MAPPINGS = (dict, collections.abc.Mapping, collections.abc.MutableMapping)
 COLLECTIONS: dict[str, Any] = {"tuple": tuple, "set": set, "frozenset": frozenset}
@@ -56,10 +53,6 @@ class Refusal(TypeError):
         return TypeError(where + self.path + self.text)
 
 
-def _parse_time(kind: Any) -> Callable[[str], Any]:
-    return lambda text: kind.fromisoformat(text[:-1] + "+00:00" if text.endswith("Z") else text)
-
-
 def _parse_duration(text: str) -> datetime.timedelta:
     if not (found := _ISO_DURATION.fullmatch(text)):
         raise ValueError("it is not a duration of ISO 8601")
@@ -71,9 +64,9 @@ def _parse_duration(text: str) -> datetime.timedelta:
 
 # The types that travel as text, with their writer and reader. A subclass comes before its base.
 TEXTS: dict[Any, tuple[Callable[[Any], str], Callable[[str], Any]]] = {
-    datetime.datetime: (datetime.datetime.isoformat, _parse_time(datetime.datetime)),
+    datetime.datetime: (datetime.datetime.isoformat, datetime.datetime.fromisoformat),
     datetime.date: (datetime.date.isoformat, datetime.date.fromisoformat),
-    datetime.time: (datetime.time.isoformat, _parse_time(datetime.time)),
+    datetime.time: (datetime.time.isoformat, datetime.time.fromisoformat),
     decimal.Decimal: (str, decimal.Decimal),
     uuid.UUID: (str, uuid.UUID),
     bytes: (lambda data: base64.b64encode(data).decode(), lambda text: base64.b64decode(text, validate=True)),
@@ -129,7 +122,7 @@ def _typed_dict_field(hint: Any, is_required: bool) -> tuple[Any, bool]:
 @functools.lru_cache(maxsize=1024)
 def _fields(kind: Any) -> dict[str, tuple[Any, bool]] | None:
     if dataclasses.is_dataclass(kind):
-        hints = hints_of(kind, with_limits=not any(hasattr(kind, each) for each in OWN_CHECKS))
+        hints = hints_of(kind, with_limits=not hasattr(kind, "__pydantic_validator__"))  # Pydantic enforces those.
         return {
             field.name: (_unmapped(hints[field.name]), field.init and field.default is field.default_factory)
             for field in dataclasses.fields(kind)
@@ -154,10 +147,7 @@ def field_hints(kind: Any) -> dict[str, list[Any]]:
             return {name: [hint] for name, (hint, _) in (fields(kind) or {}).items()}
         except (TypeError, NameError):  # Decoding reports an annotation that cannot be evaluated.
             return {}
-    return {
-        name: [records.field_hint(field), *getattr(field, "metadata", ())]
-        for name, field in records.model_fields(kind).items()
-    }
+    return {name: [field.annotation, *field.metadata] for name, field in records.model_fields(kind).items()}
 
 
 def all_hints(hints: Iterable[Any]) -> list[Any]:
@@ -178,7 +168,7 @@ def alternatives(hint: Any) -> tuple[Any, ...]:
     kind, parts = typing.get_origin(hint), typing.get_args(hint)
     if kind is typing.Annotated:
         return alternatives(parts[0])
-    return tuple(each for part in parts for each in alternatives(part)) if kind in UNIONS else (hint,)
+    return tuple(each for part in parts for each in alternatives(part)) if kind is typing.Union else (hint,)
 
 
 def substitute(hint: Any, variables: Mapping[Any, Any]) -> Any:
@@ -226,7 +216,7 @@ def is_json_type(hint: Any) -> bool:
     """Whether JSON without types stays as it is under this annotation."""
     if hint is Any or hint is object or hint is dict or hint is list or (type(hint) is type and hint in records.ATOMS):
         return True
-    return typing.get_origin(hint) in (list, dict, *UNIONS) and all(map(is_json_type, typing.get_args(hint)))
+    return typing.get_origin(hint) in (list, dict, typing.Union) and all(map(is_json_type, typing.get_args(hint)))
 
 
 def hint_name(hint: Any) -> str:

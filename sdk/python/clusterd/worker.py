@@ -30,7 +30,7 @@ from .threads import in_thread, notify
 from .transport import Seconds
 
 if TYPE_CHECKING:
-    from .definitions import P, R, Task
+    from .definitions import Task
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 Workflow = TypeVar("Workflow", bound=Callable[..., Awaitable[Any]])
@@ -225,11 +225,11 @@ class Worker:
         ))
 
     @overload
-    def task(self, function: Callable[P, R], /) -> Task[P, R]:
+    def task[**P, R](self, function: Callable[P, R], /) -> Task[P, R]:
         ...
 
     @overload
-    def task(
+    def task[**P, R](
         self, target: str | None = None, /, *, name: str | None = ...,
         schedule: str | Schedule | None = ..., **settings: Any
     ) -> Callable[[Callable[P, R]], Task[P, R]]:
@@ -358,7 +358,7 @@ class Worker:
                 raise
 
     async def _run(self, stopped: Callable[[], object]) -> None:
-        # From Python 3.12, a handler runs in the failed task's context, so its error reaches the step's log.
+        # A handler runs in the failed task's context, so its error reaches the step's log.
         asyncio.get_running_loop().set_exception_handler(logs.log_stray_error)
         separate_threads(asyncio.get_running_loop(), is_new=True)
         await self._serve(stopped)

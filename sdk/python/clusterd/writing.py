@@ -134,6 +134,8 @@ class Writer:
             return self.write(int(value) if isinstance(value, int) else float(value))
         if records.is_secret(value):
             raise Refusal(secret_loss().text)
+        if hasattr(type(value), "__fields_set__"):
+            raise Refusal(f": {type(value).__qualname__} is a model of pydantic 1; use pydantic 2")
         raise Refusal(f": a value of type {type(value).__qualname__} has no JSON form; use a dataclass, plain data or "
                       "register_converter")
 
@@ -496,7 +498,7 @@ class ExactWriter(Writer):
 
 
 def _is_alike(one: Any, other: Any) -> bool:
-    """Pydantic 1 takes the models of two classes for equal."""
+    """Equality alone takes 1 for True, and may ignore the class."""
     return bool(one == other) and repr(one) == repr(other)
 
 

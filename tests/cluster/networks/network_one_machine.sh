@@ -48,7 +48,9 @@ async def find(ctx: clusterd.Context) -> str:
     return await ctx.run("resolve", lambda: socket.gethostbyname("web"))
 worker.run()
 END
-job_file shop 'job shop { type = worker network = "shop" files = ["shop.py", "clusterd"] exec = ["/usr/bin/python3", "shop.py"] }'
+python=$(python3 -c 'import sys; print(sys.base_prefix)') # The sandbox hides build/python.
+job_file shop "job shop { type = worker network = \"shop\" files = [\"shop.py\", \"clusterd\"]
+	read_only = \"$python\" exec = [\"$(realpath "$(command -v python3)")\", \"shop.py\"] }"
 of a job run shop.flow >/dev/null || fail "the worker job is refused"
 until_true "a worker job in the network reaches its node" is a 1 "SELECT count(*) AS n FROM process WHERE name = 'Find'"
 same "and serves a workflow" "$(of a workflow start Find --wait 2>/dev/null | tail -n 1)" "\"$(service_address shop web)\""

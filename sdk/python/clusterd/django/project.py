@@ -50,7 +50,8 @@ def arguments_of(name: str) -> dict[str, Any]:
 
 @functools.cache
 def _client(in_test: bool) -> Client:
-    return Client(**{**arguments_of("CLIENT"), **({"urls": None, "data_dir": None} if in_test else {})})
+    test_node: dict[str, Any] = {"urls": None, "data_dir": None} if in_test else {}
+    return Client(**arguments_of("CLIENT") | test_node)
 
 
 def get_client() -> Client:

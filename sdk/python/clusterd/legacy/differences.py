@@ -32,7 +32,7 @@ class Difference(NamedTuple):
 @functools.lru_cache(maxsize=1024)
 def _declared(kind: Any) -> dict[str, Any]:
     if records.is_model(kind):
-        return {name: records.field_hint(field) for name, field in records.model_fields(kind).items()}
+        return {name: field.annotation for name, field in records.model_fields(kind).items()}
     with contextlib.suppress(TypeError, NameError):  # A class that only `ctx.run` records needs no valid annotations.
         return {name: hint for name, (hint, _) in (values.fields(kind) or {}).items()}
     return {}
@@ -201,7 +201,7 @@ def lost_in_union(matches: list[Match], hints: Sequence[Any]) -> str:
             unions = [choices for each in values.all_hints(hints) if len(choices := alternatives(each)) > 1]
         for rival in (each for choices in unions if type(record) in choices for each in choices):
             fields = _declared(rival) if isinstance(rival, type) else {}
-            if member in fields and typing.Literal not in map(typing.get_origin, fields.values()):
+            if member in fields and not any(typing.get_origin(hint) is typing.Literal for hint in fields.values()):
                 return f"a value was read as {type(record).__name__}, without {member}, which {rival.__name__} declares"
     return ""
 

@@ -8,7 +8,7 @@ from typing import Any, Collection, Mapping
 
 from ..errors import Error
 from ..records import (
-    DECORATORS, LISTS, TAG, UNREADABLE, _annotations, _has_descriptor, _has_hooks, _is_decorated, _is_record,
+    DECORATORS, TAG, UNREADABLE, _annotations, _has_descriptor, _has_hooks, _is_decorated, _is_record,
     given_fields, is_model, may_skip_validation, model_fields, names_in_json, validates,
 )
 
@@ -73,8 +73,8 @@ def make_unreadable(record: Any, names: Collection[str]) -> None:
 
 def blank_model(kind: Any, fields: Mapping[str, Any]) -> Any:
     """Builds a model without its validators. Fields that the class has gained since get their defaults."""
-    model = (getattr(kind, "model_construct", None) or kind.construct)()
-    extra = getattr(model, "model_extra", None)
+    model = kind.model_construct()
+    extra = model.model_extra
     known = model_fields(kind)
     defaults = {name: vars(model).pop(name) for name in known if name in vars(model).keys()}
     vars(model).update({name: fields.get(name, defaults.get(name)) for name in known if name in {**defaults, **fields}})
@@ -92,8 +92,4 @@ def may_convert(kind: Any, name: str) -> bool:
 
 def validates_field(kind: Any, name: str) -> bool:
     """Whether a validator of the field or of its whole model may change it when it is read."""
-    return bool(
-        _is_decorated(kind, name, DECORATORS) or any(map(validates, _annotations(kind, name))) or _has_hooks(kind)
-        or getattr(model_fields(kind).get(name), "class_validators", None)
-        or any(getattr(kind, each, None) for each in LISTS if "root" in each)
-    )
+    return _is_decorated(kind, name, DECORATORS) or any(map(validates, _annotations(kind, name))) or _has_hooks(kind)

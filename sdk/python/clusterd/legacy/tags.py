@@ -20,7 +20,7 @@ from .. import limits, records, scalars
 from ..converters import converter_for, converter_named
 from ..records import ATOMS, TAG, UNREADABLE, is_model
 from ..values import (
-    COLLECTIONS, DICTIONARIES, FACTORIES, MAPPINGS, MILLISECOND, NONE, SEQUENCES, TEXTS, UNIONS, UNSTORABLE, Refusal,
+    COLLECTIONS, DICTIONARIES, FACTORIES, MAPPINGS, MILLISECOND, NONE, SEQUENCES, TEXTS, UNSTORABLE, Refusal,
     fields, find_class, find_generic, hint_name, is_enum, is_named_tuple, substitute,
 )
 from . import marks, partial
@@ -188,7 +188,7 @@ def _build(kind: Any, members: dict[str, Any], is_tagged: bool = True) -> Any:
     """Members that the class does not have are ignored, so that code can be rolled back after adding a field."""
     if is_named_tuple(kind):
         return kind(**{name: members[name] for name in kind._fields if name in members})
-    if not dataclasses.is_dataclass(kind):
+    if not (isinstance(kind, type) and dataclasses.is_dataclass(kind)):
         return members
     known = [field for field in dataclasses.fields(kind) if field.name in members]
     unreadable = members.get(UNREADABLE, ()) if is_tagged else ()
@@ -274,7 +274,7 @@ def from_json(data: Any, hint: Any = Any, where: str = "the value") -> Any:
             return converter.decode(marks.without_marks(data))
         except Exception as error:
             raise TypeError(f"{_wrong(data, kind, where)}: its converter raised {error!r}") from error
-    if kind in UNIONS:
+    if kind is typing.Union:
         return _from_union(data, hint, where)
     if kind is typing.Literal:
         for choice in parts:

@@ -16,7 +16,7 @@ import math
 import random
 import uuid
 import weakref
-from typing import TYPE_CHECKING, Any, Awaitable, Callable, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Awaitable, Callable, Concatenate, ParamSpec, TypeVar, cast
 
 from ..activations import function_of, prepare_run
 from ..calls import Call, Result, convert_output, encode_step_result, failure_of
@@ -42,12 +42,9 @@ from .routes import Routes
 from .turns import Turns
 
 if TYPE_CHECKING:
-    from typing_extensions import Concatenate, ParamSpec
-
     from ..context import Context
 
-    P = ParamSpec("P")
-
+P = ParamSpec("P")
 T = TypeVar("T")
 
 START = datetime.datetime(2030, 1, 1, tzinfo=datetime.timezone.utc)
