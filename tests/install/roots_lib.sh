@@ -9,8 +9,17 @@ in_root() { # ROOT COMMAND...
 		env -i PATH=/usr/local/bin:/usr/sbin:/usr/bin:/bin HOME=/root DEBIAN_FRONTEND=noninteractive "${@:2}"
 }
 
+# Debian's Python is too old for the SDK, so this one comes from conda-forge.
+install_python() { # ROOT
+	local prefix=/usr/local/lib/conda
+	micromamba create -qy --always-copy -p "$1$prefix" --relocate-prefix $prefix -c conda-forge pip \
+		"python=$(<"$(dirname "${BASH_SOURCE[0]}")/../../.python-version")" && ln -s $prefix/bin/{python3,pip} "$1/usr/local/bin"
+}
+
 # Debian's Node.js is too old for the SDK, so a system gets the one of this machine.
-copy_node() { # ROOT
+install_node() { # ROOT
+	in_root "$1" sh -c "apt-get update && apt-get install -y --no-install-recommends -o Dpkg::Options::=--force-unsafe-io \
+		libatomic1 libstdc++6 && apt-get clean" || return
 	cp -L "$(command -v node)" "$1/usr/bin/node" &&
 		mkdir -p "$1/usr/lib/node_modules" && cp -a "$(realpath "$(command -v npm)" | sed 's,/bin/[^/]*$,,')" "$1/usr/lib/node_modules/npm" &&
 		ln -s ../lib/node_modules/npm/bin/npm-cli.js "$1/usr/bin/npm" && ln -s ../lib/node_modules/npm/bin/npx-cli.js "$1/usr/bin/npx"
@@ -18,18 +27,14 @@ copy_node() { # ROOT
 
 # Makes $roots/SUITE, or with a language $roots/SUITE-LANGUAGE, which also has that language's runtime and installer.
 prepare_root() { # SUITE [python|node]
-	local root=$roots/$1${2:+-$2} runtime=(python3 python3-venv)
+	local root=$roots/$1${2:+-$2}
 	[ ! -d "$root" ] || return 0
 	mkdir -p "$roots"
 	rm -rf --one-file-system "$root.new"
 	if [ $# -eq 1 ]; then
 		debootstrap --variant=minbase "$1" "$root.new" || return
 	else
-		[ "$2" = python ] || runtime=(libatomic1 libstdc++6)
-		prepare_root "$1" && copy_root "$1" "$root.new" || return
-		in_root "$root.new" sh -c "apt-get update && apt-get install -y --no-install-recommends -o Dpkg::Options::=--force-unsafe-io \
-			${runtime[*]} && apt-get clean" || return
-		[ "$2" = python ] || copy_node "$root.new" || return
+		prepare_root "$1" && copy_root "$1" "$root.new" && "install_$2" "$root.new" || return
 	fi
 	mv "$root.new" "$root"
 }

@@ -23,7 +23,7 @@ mount --mkdir -t tmpfs memory "$work/memory" && mkdir "$root" "$work/memory/imag
 	tar -xf "$(find "$work/memory/image/blobs" -type f -size +1M)" -C "$root" || fail "cannot unpack debian.tar"
 chroot "$root" sh -ec "$(sed -n 's/^RUN \(groupmod .*\)/\1/p' "$patroni_here/../../examples/postgres/Dockerfile")" || fail "no user"
 package=$root/usr/lib/python3/dist-packages/patroni
-[ -z "${PATRONI:-}" ] || { rm -r "$package" && cp -r "$PATRONI/patroni" "$package" && chroot "$root" python3 -m compileall -q "${package#"$root"}"; } ||
+[ -z "${PATRONI:-}" ] || { rm -r "$package" && cp -r "$PATRONI/patroni" "$package" && chroot "$root" /usr/bin/python3 -m compileall -q "${package#"$root"}"; } ||
 	fail "cannot install $PATRONI"
 hosts db-0 db-1 db-2
 for n in 0 1 2; do echo "$(address_in "db-$n") db-$n"; done >"$root/etc/hosts"

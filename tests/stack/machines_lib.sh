@@ -111,7 +111,10 @@ form_cluster() {
 	confine_podman
 }
 load_debian() {
-	skopeo --tmpdir "$work" copy --quiet "oci-archive:$1/debian.tar" containers-storage:docker.io/library/debian:13-slim ||
-		fail "cannot load debian.tar"
+	local name
+	for name in debian:13-slim python:3.15-slim; do
+		skopeo --tmpdir "$work" copy --quiet "oci-archive:$1/debian.tar" "containers-storage:docker.io/library/$name" ||
+			fail "cannot load debian.tar"
+	done
 }
 begin_machines() { form_cluster && load_debian "$1"; }

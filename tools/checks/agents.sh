@@ -4,7 +4,7 @@
 # instead of those from PyPI.
 . "$(dirname "$0")/../build_lib.sh"
 
-tools/bootstrap --node
+tools/bootstrap --python --node
 build dev clusterd clusterctl
 
 # check OPENAI_AGENTS_VERSION AI_DIRECTORY [REQUIREMENT]

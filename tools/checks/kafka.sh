@@ -20,6 +20,7 @@ for version in 4.4.0 3.9.2; do
 	quietly build/kafka.log mvn --batch-mode -f "$jars/pom.xml" dependency:copy-dependencies -DoutputDirectory="$jars"
 done
 if [ ! -x "$place/python/bin/pytest" ]; then
+	tools/bootstrap --python
 	python3 -m venv "$place/python"
 	quietly build/kafka.log "$place/python/bin/pip" install confluent-kafka pytest
 fi

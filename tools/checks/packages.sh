@@ -31,7 +31,7 @@ new_system() { # SUITE [LANGUAGE]
 # As an ordinary user, without a network.
 first_example() { # ROUTE
 	tests/own_network unshare --mount --pid --fork --kill-child --root "$system" --mount-proc --wd /home/user \
-		--setuid 1000 --setgid 1000 env -i HOME=/home/user PATH=/usr/bin:/bin sh /disposable/tests/install/first_example.sh "$1"
+		--setuid 1000 --setgid 1000 env -i HOME=/home/user PATH=/usr/local/bin:/usr/bin:/bin sh /disposable/tests/install/first_example.sh "$1"
 }
 
 for suite in bookworm trixie; do

@@ -3,12 +3,6 @@
 . "$(dirname "$0")/../build_lib.sh"
 
 tools/bootstrap --python --node
-if ! /usr/bin/python3 -c 'import django, psycopg, psycopg2' 2>/dev/null; then
-	as_root=()
-	[ "$(id -u)" -eq 0 ] || as_root=(sudo)
-	quietly build/postgres.log "${as_root[@]}" apt-get update
-	quietly build/postgres.log "${as_root[@]}" apt-get install -y --no-install-recommends python3-{django,psycopg,psycopg2}
-fi
 [ -d build/pg/node_modules/prisma ] ||
 	quietly build/postgres.log npm install --prefix build/pg --no-audit --no-fund --ignore-scripts pg@8.23.1 @types/pg@8.23.1 \
 		drizzle-orm@0.45.4 kysely@0.29.10 {prisma,@prisma/client,@prisma/adapter-pg}@7.10.1
@@ -30,14 +24,10 @@ fi
 build dev clusterd clusterctl
 ! once || export TRANSFERS=${TRANSFERS:-200}
 tests/postgres/run.sh "$PWD/build/dev/src/daemon/clusterd" "$PWD/build/dev/tools/clusterctl/clusterctl" "$programs"
-for version in 2.0 2.1; do
-	libraries=$PWD/build/sqlalchemy-$version
-	[ -d "$libraries" ] ||
-		quietly build/postgres.log /usr/bin/python3 -m pip install --target "$libraries" "sqlalchemy[asyncio]~=$version.0" asyncpg
-done
-# The first run has Debian's SQLAlchemy.
-for libraries in '' "$PWD"/build/sqlalchemy-2.?; do
+[ -d build/sqlalchemy-2.0 ] || quietly build/postgres.log python3 -m pip install --target build/sqlalchemy-2.0 'sqlalchemy~=2.0.0'
+# The first run has the SQLAlchemy of tools/requirements.txt.
+for libraries in '' "$PWD/build/sqlalchemy-2.0"; do
 	CLUSTERD_PROGRAM=$PWD/build/dev/src/daemon/clusterd PATH=$programs:$PATH \
-		PYTHONPATH=sdk/python:tests/sdk:$libraries /usr/bin/python3 -B -m pytest -q -p no:cacheprovider tests/postgres/test_sqlalchemy.py
+		PYTHONPATH=sdk/python:tests/sdk:$libraries python3 -B -m pytest -q -p no:cacheprovider tests/postgres/test_sqlalchemy.py
 done
 bash tests/compat/postgres.sh 0.5 "$PWD/build/dev/src/daemon/clusterd" "$PWD/build/dev/tools/clusterctl/clusterctl" "$programs"

@@ -3,12 +3,13 @@
 # CLUSTERD_DIST names a directory of such files to test instead of building them, which must have had CLUSTERD_REPOSITORY set.
 . "$(dirname "$0")/../build_lib.sh"
 
+tools/bootstrap --python
 dist=${CLUSTERD_DIST:-dist}
 [ -n "${CLUSTERD_DIST:-}" ] || CLUSTERD_REPOSITORY=https://example.org/clusterd quietly build/registries.log tools/release wheel npm
 tools=$PWD/build/registries
 
 install_tools() {
-	/usr/bin/python3 -m venv "$tools" &&
+	python3 -m venv "$tools" &&
 		"$tools/bin/pip" install auditwheel twine uv pypiserver &&
 		"$tools/bin/pip" download --dest "$tools/setuptools" setuptools &&
 		npm install --prefix "$tools" --no-audit --no-fund --ignore-scripts pnpm@12 verdaccio@6.10 &&

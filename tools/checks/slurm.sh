@@ -6,7 +6,7 @@
 [ "$(id -u)" = 0 ] || skip_step "only root can start Slurm, and make the users"
 if [ ! -x build/slurm-clients/bin/pip ]; then
 	tools/bootstrap --python
-	/usr/bin/python3 -m venv build/slurm-clients # Other users must be able to run its interpreter.
+	python3 -m venv build/slurm-clients # Other users must be able to run its interpreter.
 fi
 quietly build/slurm-clients.log build/slurm-clients/bin/pip install 'snakemake~=9.27' 'snakemake-executor-plugin-slurm~=2.8' \
 	'dask-jobqueue~=0.9' 'submitit~=1.5' 'psij-python~=0.9'

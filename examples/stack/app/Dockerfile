@@ -1,5 +1,5 @@
-FROM debian:13-slim
-RUN apt-get update && apt-get install -y --no-install-recommends python3 python3-psycopg
+FROM python:3.15-slim
+RUN pip install --no-cache-dir 'psycopg[binary]'
 WORKDIR /app
 COPY --from=sdk clusterd clusterd
 COPY *.py ./

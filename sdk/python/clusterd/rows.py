@@ -72,7 +72,7 @@ def loaded_relationships(record: Any, fields: Collection[str]) -> list[str]:
 
 
 def _query_defers(state: Any, column: Any) -> bool:
-    """If the class defers a column too, only the options of the query tell. SQLAlchemy 1.4 does not keep those."""
+    """If the class defers a column too, only the options of the query tell."""
     for element in (each for option in state.load_options for each in getattr(option, "context", None) or ()):
         if ("deferred", True) in (getattr(element, "strategy", None) or ()):
             entity, target = element.path.path[-2:]

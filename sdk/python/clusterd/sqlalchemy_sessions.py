@@ -1,4 +1,4 @@
-"""Lets postgres.py work in the sessions of SQLAlchemy 1.4 and 2, which it does not import.
+"""Lets postgres.py work in the sessions of SQLAlchemy 2, which it does not import.
 
 A session writes its objects as late as its commit. So that commit, and never the driver's, must end a transaction
 that records a step's result.
@@ -217,9 +217,7 @@ class SessionConnection:
                 del options[name]
                 warn(f"the option {name} of session.connection() has no effect, because the transaction has begun; "
                      "set it on the engine")
-            if options:  # SQLAlchemy 1.4 changes a copy.
-                found._execution_options = found.execution_options(**options).get_execution_options()
-            return found
+            return found.execution_options(**options) if options else found
 
         session.connection = connect
         try:

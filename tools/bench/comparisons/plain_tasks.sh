@@ -66,7 +66,7 @@ single_start_ratios() { # PEER py|mjs CLIENTS durable|volatile
 has_celery() {
 	needs Celery "install redis-server" redis-server || return
 	"$celery_python" -c 'import celery, redis' 2>/dev/null ||
-		{ echo "Skipping Celery: install python3-celery and python3-redis" && return 1; }
+		{ echo "Skipping Celery: pip install celery redis" && return 1; }
 }
 
 has_bullmq() {
