@@ -65,7 +65,7 @@ async def checkout(ctx: clusterd.Context, order: Order) -> str:
 
 async def callers(client: clusterd.Client, other: clusterd.AsyncClient, order: Order) -> str:
     text: str = client.run(checkout, order, timeout=5) + await other.run(checkout, order)
-    text += Simulation().run(checkout, order) + client.run("Checkout", {"order": order})
+    text += Simulation().run(checkout, order).replace("a", client.run("Checkout", {"order": order}))
     number: int = await other.start(checkout, order, queue="q")
     await other.signal(clusterd.Key("again"), "approve", number)
     number = await other.count(labels={"a": "b"}) + await other.start(checkout, order, labels={"a": "b"}, deadline=5)

@@ -85,7 +85,7 @@ run_pytest() {
 	local python=${CLUSTERD_PYTHON:-python3}
 	"$python" -c 'from importlib.util import find_spec; assert find_spec("pytest")' 2>/dev/null || skip "run tools/bootstrap --python"
 	CLUSTERD_PROGRAM=$CLUSTERD PYTHONPATH=$root/sdk/python PYTHONDONTWRITEBYTECODE=1 \
-		"$python" -m pytest -q -p no:cacheprovider "$@" || fail "pytest"
+		PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 "$python" -m pytest -q -p no:cacheprovider "$@" || fail "pytest"
 }
 
 # run_scenarios COMMAND: runs the shared scenarios, which start three nodes of their own, with COMMAND as the worker.

@@ -35,6 +35,22 @@ def test_the_oldest_outcome_wins_a_race_and_the_other_signals_return():
     assert with_signals(workflow, *"cbab") == (["c1", "b2", "a3", "b4"], "")
 
 
+def test_a_wait_that_has_returned_its_signal_is_cancelled():
+    async def workflow(ctx):
+        winner, loser = ctx.signal("a"), ctx.signal("b")
+        await ctx.sleep(10)
+        await ctx.race(winner, loser)
+        for read in loser.result, loser.exception:
+            with pytest.raises(asyncio.CancelledError):
+                read()
+        with pytest.raises(asyncio.CancelledError):
+            await loser
+        (gathered,) = await asyncio.gather(loser, return_exceptions=True)
+        return [loser.cancelled(), type(gathered).__name__, await ctx.signal("b")]
+
+    assert with_signals(workflow, *"ab") == ([True, "CancelledError", "b2"], "")
+
+
 def test_a_restart_returns_a_signal_that_was_not_received():
     async def workflow(ctx, again: bool = False):
         wait = ctx.signal("a")

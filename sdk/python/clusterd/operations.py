@@ -8,7 +8,7 @@ import functools
 import math
 import sys
 import types
-from typing import TYPE_CHECKING, Any, Coroutine, Generator, Mapping, TypeVar
+from typing import TYPE_CHECKING, Any, Coroutine, Generator, Mapping, NoReturn, TypeVar
 
 from .asyncio_private import GATHER, is_relay
 from .closures import Capture
@@ -166,11 +166,27 @@ class Wait(Operation[T]):
                 execution.tell("unread", {"ref": self.ref})
 
     def give_back(self) -> None:
-        """Returns its signal to the queue. The journal loses the outcome, so become what a replay has: an open wait."""
+        """Returns its signal to the queue. The journal loses the outcome, so it ends cancelled, as in a replay."""
         del self._execution.taken[self.ref]
-        asyncio.Future.__init__(self, loop=self.get_loop())
         self._execution.open[self.ref] = self
-        self.cancel()
+        self._execution.cancel(self)
+        self.dismissed, self.__class__ = True, _GivenBack
+
+
+class _GivenBack(Wait[Any]):
+    """A wait that has returned its signal. It acts as a cancelled future, because asyncio cannot take a result back."""
+
+    def cancelled(self) -> bool:
+        return True
+
+    def result(self) -> NoReturn:
+        raise asyncio.CancelledError
+
+    def exception(self) -> NoReturn:
+        raise asyncio.CancelledError
+
+    def __await__(self) -> NoReturn:
+        raise asyncio.CancelledError
 
 
 if TYPE_CHECKING:  # create_task is declared to take only coroutines, but the workflow's loop takes operations too.

@@ -19,7 +19,8 @@ def have_same_settings(one: decimal.Context, other: decimal.Context) -> bool:
 
 
 def copy_settings(source: decimal.Context, target: decimal.Context) -> None:
-    for name, value in zip(_NAMES, _settings(source.copy())):
+    copy = source.copy()  # It must outlive its `traps`, or the interpreter crashes.
+    for name, value in zip(_NAMES, _settings(copy)):
         setattr(target, name, value)
 
 
