@@ -32,7 +32,7 @@ def print_class(name: str, value: type) -> None:
             print(f"{name} is a {base.__name__}")
         if not base.__module__.startswith("clusterd"):
             continue
-        names = {*vars(base), *vars(base).get("__annotations__", ())}
+        names = {*vars(base), *inspect.get_annotations(base)}
         if name in MADE_BY_THE_SDK or issubclass(base, Exception):
             names.update(re.findall(r"self\.(\w+)(?:: [^=\n]+)? = ", inspect.getsource(base)))
         for member in sorted(names):
