@@ -5,7 +5,7 @@
 mkdir "$work"/{bin,tools}
 cp "$(dirname "$0")/../../tools/bootstrap" "$work/tools"
 program() { printf '#!/bin/sh\n%s\n' "$2" | install /dev/stdin "$work/$1"; }
-for name in bin/dpkg-query bin/dpkg-deb bin/apt-cache tools/{npm,python}-install; do program $name :; done
+for name in bin/dpkg-query bin/dpkg-deb bin/apt-cache tools/{npm,python}-install; do program "$name" :; done
 program bin/sudo 'exec "$@"'
 program bin/apt-get "echo \"\$*\" >>'$work/requests'; echo progress; [ \"\$2\" != download ] || touch \"\$3_1.deb\""
 installed_by() { # OPTION...

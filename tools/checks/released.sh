@@ -42,7 +42,9 @@ cp -a --parents "${product[@]}" "$tree"
 # Some tests extract an earlier release from the history.
 git init --quiet "$tree"
 git rev-parse --path-format=absolute --git-path objects >"$tree/.git/objects/info/alternates"
-tools/npm-install
+tools/bootstrap --python --node
+# Today's SDK needs the Python of build/python, which is first in PATH, and builds without the package `wheel`.
+grep -rlF /usr/bin/python3 "$tree"/tests/{sdk,http} | xargs sed -i 's|/usr/bin/python3|python3|; s/, pytest, wheel/, pytest/'
 ! hash micromamba 2>/dev/null || need_compose # for cluster/compose_rebuild
 ln -s "$PWD"/{build,node_modules} "$tree"
 # The release's programs keep the libraries that they were written for, such as Zod 3 and Express 4.
@@ -53,7 +55,7 @@ printf '%s\n' "include(\"$old/tests/each_test.cmake\")" 'subdirs(tests/cluster t
 	"add_test(typescript_callers node \"$PWD/tests/compat/typescript_callers.js\" \"$source\" \"$PWD\")" |
 	tee "$old/CTestTestfile.cmake" >"$tree/CTestTestfile.cmake"
 for list in tests/{cluster,http,sdk}/CTestTestfile.cmake; do
-	sed -E "s#$source#$tree#g; s#$old(/($programs))?\"#$new\\1\"#g" "$old/$list" >"$tree/$list"
+	sed -E "s#/usr/bin/python3#python3#; s#$source#$tree#g; s#$old(/($programs))?\"#$new\\1\"#g" "$old/$list" >"$tree/$list"
 done
 
 ! once || set -- -LE long "$@"
