@@ -8,7 +8,6 @@ import os
 import re
 import shlex
 import subprocess
-import sys
 import tempfile
 import time
 import unittest
@@ -29,7 +28,8 @@ touch began
 while [ -e began ] && [ ! -e release ]; do sleep 0.1 9>&- 3>&- & wait $!; done
 """
 # This wrapper is no shell, and neither exits nor passes SIGTERM on.
-WRAPPER = shlex.join([sys.executable, "-c", "import signal, subprocess, sys; signal.signal(15, lambda *_: None); "
+WRAPPER = shlex.join(["/usr/bin/python3", "-c",  # A sandbox hides the Python of the tests.
+                      "import signal, subprocess, sys; signal.signal(15, lambda *_: None); "
                       "sys.exit(subprocess.call(sys.argv[1:], close_fds=False))"])
 # This program exits while a background process still has to write the output.
 WRITER = """exec 4>made; { sleep "$1"; echo late >&4; } & """
