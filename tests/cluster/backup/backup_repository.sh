@@ -19,7 +19,7 @@ FLOW
 of a job run jobs.flow >/dev/null || fail "cannot run the jobs"
 printf '#!/bin/sh\necho >>%s/submitted\nexec sleep 1000\n' "$work" >program.sh
 chmod +x program.sh
-of a submit program.sh --on a >/dev/null || fail "cannot submit a program"
+of a submit program.sh --on a --set on_lost=restart >/dev/null || fail "cannot submit a program"
 echo "a stored file" >input.txt
 echo 'import File
 workflow Keep(input: File) -> File * Json { (input, signal("go")) }' >keep.flow
