@@ -66,7 +66,7 @@ running
 has "only an administrator extends a running job" "$(alice scontrol update "JobId=$id" TimeLimit+=5 2>&1)" "only an administrator"
 has "its resources stay" "$(admin scontrol update "JobId=$id" NumCPUs=2)" "only its time limit"
 same "an administrator may exceed the ceiling" "$(admin scontrol update "JobId=$id" TimeLimit=3-0 && field "$id" %l)" 3-00:00:00
-succeeds "its owner may shorten it" alice scontrol update "JobId=$id" TimeLimit=-60
+succeeds "its owner may shorten it" alice scontrol update job "$id" TimeLimit=-60
 same "by that much" "$(field "$id" %l)" 2-23:00:00
 id=$(alice clusterctl submit --here --time-limit 3s sh -- -c 'touch started; until [ -e over ]; do sleep 0.1; done')
 until_true "a short job runs" test -e "$work/home/alice/started"

@@ -173,7 +173,8 @@ int job_after_check(const struct node *node, const struct definition *job, struc
 		                                            catalog_job_state(node->catalog, id, &state, &reason) == 0))
 			code = error_set(
 				error, ERR_NOT_FOUND,
-				"there is no job %" PRIu64 " to start after; it has expired, or has never existed", id);
+				"there is no job %" PRIu64 " to start after; it has expired, or has never existed, "
+				"or the number is that of one task of an array", id);
 	}
 	buffer_finish(&state);
 	buffer_finish(&reason);

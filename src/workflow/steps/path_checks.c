@@ -200,6 +200,53 @@ static struct command_locations list_checks(struct slice outputs, const struct d
 	return checks.found;
 }
 
+struct writing {
+	struct slice checks; /* These are the items that add_outputs has written. */
+	struct arena *arena;
+};
+
+static int drop_written_companions(void *context, struct slice value, struct buffer *out)
+{
+	const struct writing *writing = context;
+	const char *path = json_keep(writing->arena, json_get(value, "path")), *name = strrchr(path, '/');
+	const char *dot = name != NULL && name[1] != '\0' ? strrchr(name + 2, '.') : NULL;
+	const char *listing = json_keep(writing->arena, json_get(value, "listing"));
+	size_t stem = dot != NULL ? (size_t)(dot - path) : strlen(path);
+	bool writes_one = false;
+	JSON_EACH (check, writing->checks) {
+		const char *output = json_keep(writing->arena, check) + 1;
+		writes_one |= strncmp(output, path, stem) == 0 && output[stem] == '.';
+	}
+	if (writes_one && (listing[0] == PATH_COMPANIONS || listing[0] == '\0'))
+		buffer_format(out, "[%.*s,%.*s,%.*s]", SLICE_ARGS(json_get(value, "path")),
+		              SLICE_ARGS(json_get(value, "size")), SLICE_ARGS(json_get(value, "modified")));
+	else
+		buffer_append_slice(out, value);
+	return 0;
+}
+
+struct slice path_arguments_for_key(const struct definition *process, struct slice args, enum word_form form,
+                                    struct arena *arena)
+{
+	struct slice outputs;
+	if (!shape_has_path(process->result_files) || !shape_has_path(process->argument_files) ||
+	    outputs_evaluate(process, args, form, arena, &outputs, &(struct error){0}) != 0)
+		return args;
+	struct buffer list = BUFFER_EMPTY, changed = BUFFER_EMPTY;
+	struct checks checks = {.json = {.out = &list}, .arena = arena};
+	json_begin_array(&checks.json, NULL);
+	add_outputs(&checks, json_get(outputs, "result"));
+	json_end_array(&checks.json);
+	path_values_map(process->argument_files, args, drop_written_companions,
+	                &(struct writing){buffer_slice(&list), arena}, &changed);
+	args = slice_of(arena_string(arena, buffer_slice(&changed)));
+	name_map_finish(&checks.known);
+	buffer_finish(&checks.text);
+	buffer_finish(&list);
+	buffer_finish(&changed);
+	return args;
+}
+
 struct command_locations command_locations_find(const struct definition *process, struct slice args,
                                                 enum word_form form)
 {

@@ -19,6 +19,10 @@ struct command_locations command_locations_find(const struct definition *process
  * the arguments that records/path_check.h describes. `process` may also be a job that no call has started. */
 struct slice path_checks_add(struct slice outputs, const struct definition *process, struct slice args,
                              enum word_form form, struct arena *arena);
+/* Returns the arguments as they count for reuse. If the step returns a companion of a Path that it takes, such as an index,
+ * the companions of that Path are left out. Otherwise each run of the step would make the next one necessary. */
+struct slice path_arguments_for_key(const struct definition *process, struct slice args, enum word_form form,
+                                    struct arena *arena);
 /* Returns the words that compare each Path in a result with the disk, and run no command. */
 const char *const *path_checks_of_result(const struct definition *process, struct slice value, struct arena *arena);
 

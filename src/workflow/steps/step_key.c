@@ -10,6 +10,7 @@
 #include "workflow/steps/command_words.h"
 #include "workflow/jobs/job.h"
 #include "workflow/steps/outputs.h"
+#include "workflow/steps/path_checks.h"
 #include "workflow/types/file_value.h"
 
 #include <openssl/sha.h>
@@ -202,7 +203,7 @@ static void add_arguments(struct key_writer *writer)
 {
 	add_text(writer, writer->input->workflow);
 	add_text(writer, writer->input->process->name);
-	add_text(writer, writer->args);
+	add_text(writer, path_arguments_for_key(writer->input->process, writer->args, writer->input->form, &writer->arena));
 }
 
 static void add_signature(struct key_writer *writer)

@@ -23,7 +23,7 @@ submit() { # NAME SETTINGS: the task holds a lock, and records it if another cop
 	run_job a "$1" >/dev/null
 	until_true "$1 runs" states_are "$1" running
 }
-submit patient "retries = 0"
+submit patient "retries = 0 on_lost = restart"
 submit leased "type = service fence = true"
 
 kill_member w

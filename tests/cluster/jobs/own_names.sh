@@ -16,20 +16,23 @@ submit() { printf '#!/bin/sh\n%s\n' "$2" >train.sh && chmod +x train.sh && as "$
 failed=$(submit second "exit 1")
 ctl job wait "$failed" 2>/dev/null
 running=$(submit first "exec sleep 300")
-same "a name means the caller's job, although it has ended" "$(as second job status train_sh -o json | id_in)" "$failed"
-same "also over HTTP" "$(http second GET train_sh | id_in)" "$failed"
+has "a name is refused if the caller's job has ended and another is active" "$(as second job status train_sh 2>&1)" \
+	"your job $failed named train_sh has ended, but job $running of the token first"
+has "also over HTTP" "$(http second GET train_sh)" "job $running of the token first"
 same "without such a job, it means the active one" "$(as third job status train_sh -o json | id_in)" "$running"
-as second job stop train_sh
+as second job stop train_sh 2>/dev/null && fail "a stop by that name succeeds"
 http second POST train_sh/stop >/dev/null
 same "a stop leaves the other token's job alone" "$(sql "SELECT state IN ('pending', 'running') FROM job WHERE id = $running")" 1
 version=$(sql "SELECT version FROM job WHERE id = $failed")
+has "the list shows the owner" "$(ctl job list --owner first --active)" " first"
+ctl job stop --wait "$running"
 for way in "as second job retry train_sh -o json" "as second job start train_sh -o json" "http second POST train_sh/retry"; do
 	newest=$(submit first "exit 0")
+	ctl job wait "$newest"
 	again=$($way | id_in)
 	same "$way repeats the caller's program" "$(sql "SELECT version FROM job WHERE id = ${again:-0}")" "$version"
 	ctl job wait "$again" 2>/dev/null
 done
-has "the list shows the owner" "$(ctl job list --owner first --active)" " first"
 has "so does the status" "$(ctl job status "$failed" | grep '^owner')" second
 has "an empty owner is refused" "$(ctl job stop --all --owner "" 2>&1)" "must not be empty"
 

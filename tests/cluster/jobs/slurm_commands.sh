@@ -106,8 +106,8 @@ of a job retry "$array" --wait >/dev/null || fail "the retry has failed"
 same "a retry runs only the failed task" "$(attempts "$((raised + 1))")" 0
 
 reserved() { value_of a "SELECT cpu FROM workload WHERE job = $(submit --paused "$@" -- true)"; }
-same "an array reserves a CPU for each task" "$(reserved --array 2)" "$(reserved --array 2 --cpu 1)"
-same "unless it has another limit" "$(reserved --array 0-3%2) $(reserved --array 2 --cpu 0)" "0 0"
+same "an array reserves a CPU for each task" "$(reserved --array 2)" 1000
+same "unless it has another limit" "$(reserved --array 0-3%2) $(reserved --array 2 --cpu 0)" "null null"
 of a node drain a >/dev/null 2>&1
 drained=$(submit --no-wait --cpu 1 -- true)
 same "a drained node has no room" "$(value_of a "SELECT reason FROM workload WHERE job = $drained")" no_room

@@ -87,8 +87,9 @@ has "a closed directory fails the task" "$(error_of "$(cat "$work/id")")" 'on no
 grep -v ^carol "$work/passwd" >"$work/fewer" && cp "$work/passwd" "$work/more" && cat "$work/fewer" >"$work/passwd"
 id=$(cd / && unshare -m sh -c 'mount --bind "$1" /etc/passwd && shift && exec "$@"' sh "$work/more" setpriv --reuid 61003 \
 	env -i CLUSTERD_ADDRESS="$(address_of a)" CLUSTERD_TOKEN="$token" "$work/clusterctl" submit --here --cpu 0.1 /bin/true)
-ended "$id"
-has "so does a missing user" "$(error_of "$id")" 'on node a: there is no user \"carol\"'
+awaits_user() { of a job status "$id" | grep -q 'on node a: there is no user "carol"'; }
+until_true "a missing user leaves the job waiting" awaits_user
+of a job stop --wait "$id" || fail "the waiting job does not stop"
 ended "$(submit /nowhere/hidden-word 2>/dev/null | tee id)"
 has "the owner's file names a missing program" "$(cat "hidden-word-$(cat id).0.err")" "/nowhere/hidden-word: No such file"
 case $(error_of "$(cat id)") in *hidden-word*) fail "the task's error quotes the command" ;; esac

@@ -61,11 +61,13 @@ denied() { has "$1" "$(as "${@:2}")" "permission denied"; }
 
 # --- The commands of the guide take a person from a token to the first job.
 guide() { awk -v wanted="$1" '/^```/ { block += $0 == "```sh"; inside = $0 == "```sh"; next } inside && block == wanted' "$laboratory"; }
-(cd home/carol && CLUSTERD_DATA_DIR=$work/a PATH=$work/bin:$PATH sh -ec "$(guide 2 | sed 's/create alice/create guide/; s/alice/carol/g')" &&
+CLUSTERD_DATA_DIR=$work/a PATH=$work/bin:$PATH sh -ec "$(guide 2)" || fail "the guide's rules are refused"
+(cd home/carol && CLUSTERD_DATA_DIR=$work/a PATH=$work/bin:$PATH sh -ec "$(guide 3 | sed 's/create alice/create guide/; s/alice/carol/g')" &&
 	mkdir experiment && chown carol carol.token experiment) || fail "the guide's token is refused"
-commands=$({ guide 3 && guide 4; } | sed "s/alice/carol/g; s/10.0.0.1[^ ]*/$(address_of a)/")
+commands=$({ guide 4 && guide 5; } | sed "s/alice/carol/g; s/10.0.0.1[^ ]*/$(address_of a)/")
 has "the guide's first job runs" "$(run carol env -u CLUSTERD_TOKEN -u CLUSTERD_ADDRESS sh -ec "$commands")" "carol on "
-has "the guide's commands of Slurm work" "$(run carol env -u CLUSTERD_TOKEN -u CLUSTERD_ADDRESS sh -ec ". ./.profile; $(guide 5)")" "sample 3"
+has "the guide's commands of Slurm work" "$(run carol env -u CLUSTERD_TOKEN -u CLUSTERD_ADDRESS sh -ec ". ./.profile; $(guide 6)")" "sample 3"
+{ of a partition delete short && of a quota delete --everyone; } || fail "the guide's rules stay"
 
 # --- A job has its owner's rights, and no others.
 of a secret put password <<<cluster-password >/dev/null || fail "the secret is refused"

@@ -123,11 +123,14 @@ int slurm_update(struct context *context, const struct slurm_arguments *argument
 	const char *values[FIELDS] = {0};
 	struct job_filter filter = {0};
 	int code = 0;
-	for (int i = 1; i < arguments->word_count && code == 0; i++)
+	bool begins_with_id = arguments->word_count > 2 && strcasecmp(arguments->words[1], "job") == 0;
+	values[JOB_ID] = begins_with_id ? arguments->words[2] : NULL;
+	int first = begins_with_id ? 3 : 1;
+	for (int i = first; i < arguments->word_count && code == 0; i++)
 		code = read_field(arguments->words[i], values);
 	if (code != 0 || job_filter_add_ids(&filter, values[JOB_ID]) != 0)
 		return EXIT_FAILED;
-	if (filter.id_count == 0 || arguments->word_count < 3)
+	if (filter.id_count == 0 || arguments->word_count < 3 + begins_with_id)
 		return slurm_error("give a job and a change, as in: scontrol update JobId=12 TimeLimit=2:00:00");
 	for (size_t i = 0; i < filter.id_count; i++)
 		code = update_job(context, filter.ids[i], values) != 0 ? EXIT_FAILED : code;
