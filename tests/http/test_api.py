@@ -799,6 +799,11 @@ class Api(NodeTest):
         for path in (signal, "/v1/workflows/Same/start"):
             self.refused(400, "invalid", "POST", path, b"\xff{")
 
+    def test_quotas(self):
+        self.node.ctl("quota", "set", "alice", "--gpus", "2")
+        self.assertEqual([(one["owner"], one["gpus"]) for one in self.node.get("/v1/quotas")], [("alice", 2)])
+        self.node.ctl("quota", "delete", "alice")
+
     def test_zz_every_operation_was_used(self) -> None:
         paths = self.node.get("/openapi.json")["paths"]
         documented = {operation["operationId"] for methods in paths.values() for operation in methods.values()}

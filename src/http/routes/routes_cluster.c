@@ -358,7 +358,7 @@ const struct route cluster_routes[] = {
 	 .response = LIST_OF("Node{id:integer,name:string,role:" NODE_ROLE_SHAPE ",state:string,address:string,"
 	                     "datacenter:string,generation:integer,tags:{*:string},port_low:integer?,port_high:integer?,"
 	                     "drain_until_ms:integer?,cpu:integer?,memory:integer?,eligible:integer,"
-	                     "drain:string?,tasks:integer,resources?:{*:[string]}?}"),
+	                     "drain:string?,drain_awaits_people:integer?,tasks:integer,resources?:{*:[string]}?}"),
 	 .parameters = PARAMETERS(PAGE(AS_NUMBER))},
 	{"GET", "/v1/doctor", "diagnoseNodes", "Show each node's programs and kernel features, and what therefore works",
 	 diagnose, .request = BODY(DIAGNOSE),

@@ -171,10 +171,11 @@ int job_after_check(const struct node *node, const struct definition *job, struc
 		uint64_t id = settings->after[i].job;
 		if (job_after_is_foreign(node, job, id) || (machine_job(node->machine, id) == NULL &&
 		                                            catalog_job_state(node->catalog, id, &state, &reason) == 0))
-			code = error_set(
-				error, ERR_NOT_FOUND,
-				"there is no job %" PRIu64 " to start after; it has expired, or has never existed, "
-				"or the number is that of one task of an array", id);
+			code = error_set(error, ERR_NOT_FOUND,
+			                 "there is no job %" PRIu64
+			                 " to start after; it has expired, or has never existed, "
+			                 "or the number is that of one task of an array",
+			                 id);
 	}
 	buffer_finish(&state);
 	buffer_finish(&reason);

@@ -84,7 +84,7 @@ struct checker {
 	const struct registry *registry;
 	uint64_t version; /* of the state machine that the cluster runs */
 	bool is_stored;   /* The unit was registered earlier, perhaps by an earlier release. */
-	bool is_strict;   /* The unit gets the defaults and the errors of FEATURE_SCRIPTS. */
+	bool is_strict;   /* The unit gets the defaults and the errors that are new in 0.11. */
 	const struct attachment *attachments;
 	size_t attachment_count;
 	size_t directory_files; /* that directories have added to `files` */

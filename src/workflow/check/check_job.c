@@ -283,7 +283,7 @@ static void check_together(const struct setting_context *context)
 		diagnostics_error(context->checker->diagnostics, within->key.span,
 		                  "`retries_within` has no effect when `retries` is unlimited");
 	settings_order_backoff(context, job->backoff, &job->backoff_max);
-	job->fails_lost_by_default = context->checker->version >= FEATURE_SINGLE_STARTS && job->retries == 0 &&
+	job->fails_lost_by_default = context->checker->is_strict && job->retries == 0 &&
 	                             (job->type == JOB_BATCH || job->type == JOB_PERIODIC) &&
 	                             settings_get(context, "on_lost") == NULL;
 	check_placement(context);

@@ -203,7 +203,8 @@ static void add_arguments(struct key_writer *writer)
 {
 	add_text(writer, writer->input->workflow);
 	add_text(writer, writer->input->process->name);
-	add_text(writer, path_arguments_for_key(writer->input->process, writer->args, writer->input->form, &writer->arena));
+	add_text(writer,
+	         path_arguments_for_key(writer->input->process, writer->args, writer->input->form, &writer->arena));
 }
 
 static void add_signature(struct key_writer *writer)

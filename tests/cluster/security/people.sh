@@ -108,7 +108,7 @@ refused=(type parameters exec command files program env secrets disk user sandbo
 	aliases outbound route metrics retries_within health serves register_timeout schedule timezone overlap catch_up workflow
 	args update fence needs volumes templates on_change prepare move idle workflows init root_disk read_only_root
 	directory host_name hosts project end_alone restart_on_success file_modes mounts backup capabilities allow_calls
-	ulimits sysctls keys trusted access)
+	ulimits sysctls keys trusted access script)
 same "every job setting has a decision" "$(bin/as_person settings | sort)" "$(printf '%s\n' "${!allowed[@]}" "${refused[@]}" | sort)"
 for setting in "${refused[@]}"; do
 	said=$(run bob as_person submit bob "$setting = \"alice\"")
@@ -137,7 +137,7 @@ until_true "her other job fails" state_is "$failed" failed
 read -r allocation node <<<"$(value "SELECT id, node FROM allocation WHERE job = $sleeper")"
 # The second group acts only within the person's namespace.
 open=(continue_exec explain_job explain_workload members query status submit_job)
-open+=(ask await_reply cancel control delete_secret explain_instance find_waiting fork inspect list_secrets open_file
+open+=(ask await_reply cancel control delete_secret explain_instance find_waiting fork inspect list_quotas list_secrets open_file
 	pause_process put_secret read_logs register retry set_queue_limit signal start start_debounced start_extended
 	start_many start_with upload_program wait)
 for via in a c; do

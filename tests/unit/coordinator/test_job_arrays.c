@@ -70,7 +70,7 @@ static void job_goes_on_and_its_retry_has_only_the_failed_tasks(void **state)
 static void one_failure_too_many_stops_the_job(void **state)
 {
 	struct machine_fixture *fixture = *state;
-	uint64_t job = runs_placed(fixture, ARRAY("count = 1000000 max_failures = 1 on_lost = restart"), 5);
+	uint64_t job = runs_placed(fixture, ARRAY("count = 1000000 max_failures = 1"), 5);
 	exits(fixture, 1, 1);
 	is_lost(fixture, 2);
 	assert_tells(fixture, "SELECT state FROM job", "pending");

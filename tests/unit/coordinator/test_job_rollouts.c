@@ -311,7 +311,14 @@ static void lost_task_fails_its_job_with_on_lost_fail(void **state)
 static void lost_task_without_retries_fails_by_default(void **state)
 {
 	struct machine_fixture *fixture = *state;
-	serves(fixture, "job once { type = batch exec = [\"x\"] retries = 0 }");
+	Log__SourceFile file = LOG_SOURCE_FILE(.path = BYTES("test.flow"),
+	                                       .text = BYTES("job once { type = batch exec = [\"x\"] retries = 0 }"));
+	Log__Entry command = ENTRY_REGISTER(.files = LOG_ONE(&file), .n_files = 1, .run_jobs = true,
+	                                    .registrar = REGISTRAR_ADMIN);
+	has_nodes(fixture);
+	asks(fixture, &command);
+	places(fixture, fixture->answer.number, 0, NODE_A);
+	begins(fixture, 1);
 	is_lost(fixture, 1);
 	assert_tells(fixture, "SELECT state FROM job", "failed");
 }

@@ -109,7 +109,7 @@ static void lost_task_is_placed_again_and_counts_no_failure(void **state)
 {
 	struct machine_fixture *fixture = *state;
 	has_nodes(fixture);
-	uint64_t job = runs(fixture, "job one { type = batch exec = [\"true\"] retries = 0 on_lost = restart }");
+	uint64_t job = runs(fixture, "job one { type = batch exec = [\"true\"] retries = 0 }");
 	places(fixture, job, 0, NODE_A);
 	begins(fixture, 1);
 	is_lost(fixture, 1);

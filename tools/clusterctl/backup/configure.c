@@ -150,7 +150,8 @@ static void write_schedule(struct backup *backup, struct buffer *out, const char
 			                               strtol(number, NULL, 10));
 	}
 	begin_job(backup, out, BACKUP_JOB, node);
-	write_text(out, "  type = periodic\n  on_lost = restart\n  schedule = ", flag_or(arguments, "--schedule", "0 3 * * *"), "\n");
+	write_text(out, "  type = periodic\n  on_lost = restart\n  schedule = ",
+	           flag_or(arguments, "--schedule", "0 3 * * *"), "\n");
 	write_text(out, "  timezone = ", flag_or(arguments, "--timezone", "UTC"), "\n");
 	write_text(out, "  exec = [\"clusterctl\", \"backup\", \"task\", ",
 	           count > 1 || flag_given(arguments, "--no-prune") ? backup_request_of(backup, words)
