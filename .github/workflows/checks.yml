@@ -53,9 +53,7 @@ jobs:
           fetch-depth: 0 # the upgrade checks build earlier releases
           persist-credentials: false
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          init-shell: none
+      - uses: ./.github/actions/toolchain
       - run: tools/bootstrap --test --lint --browser --python
       - if: matrix.step == 'kafka' || matrix.step == 'release'
         run: apt-get install -y --no-install-recommends default-jre-headless maven

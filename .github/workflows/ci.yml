@@ -33,8 +33,6 @@ jobs:
         with:
           fetch-depth: 0 # the compatibility tests use earlier releases
           persist-credentials: false
-      - uses: actions/setup-node@v4
-        with:
-          node-version: 26
+      - uses: ./.github/actions/toolchain
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run

@@ -26,9 +26,7 @@ jobs:
           persist-credentials: false
       - name: Compare the tag with the version
         run: grep -F "project(clusterd VERSION ${GITHUB_REF_NAME#v} " CMakeLists.txt
-      - uses: actions/setup-node@v4
-        with:
-          node-version: 26
+      - uses: ./.github/actions/toolchain
       - run: tools/release
       - uses: actions/upload-artifact@v4
         with:

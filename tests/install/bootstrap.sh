@@ -14,7 +14,8 @@ installed_by() { # OPTION...
 	sed -n 's/.* install -y //p' "$work/requests" | tr ' ' '\n'
 }
 
-same "a build gets a compiler, and no package of the tests" "$(installed_by | grep -xE 'gcc|libcmocka-dev|vim|skopeo|python3')" gcc
+same "a build gets its libraries, and no package of the tests" \
+	"$(installed_by | grep -xE 'libevent-dev|libcmocka-dev|vim|skopeo|python3')" libevent-dev
 has "apt's progress is shown" "$(cat "$work/bootstrap.log")" progress
 has "--test adds them" "$(installed_by --test)" libcmocka-dev
 mapfile -t options < <("$work/tools/bootstrap" --help | grep -oE ' --[a-z-]+' | tr -d ' ')

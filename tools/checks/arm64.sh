@@ -30,7 +30,7 @@ done
 echo "Building the unit tests"
 quietly build/arm64.log cmake --build $cross -j "$jobs" --target tests/unit/all
 spawn=$sysroot/emulated_spawn.so
-aarch64-linux-gnu-gcc -shared -fPIC -D_GNU_SOURCE -o "$spawn" tests/install/emulated_spawn.c
+clang-22 --target=aarch64-linux-gnu -shared -fPIC -D_GNU_SOURCE -o "$spawn" tests/install/emulated_spawn.c
 # qemu-user does not report a failed exec to the parent, adopt orphans, limit memory, pass on TCP_INFO, have openat2 or let a task
 # execute an ARM64 program, which these need. CI on ARM64 runs them.
 unemulated='^unit/(child|outside_program|executor|allocations|pool|supervisor|task_resources|client|channel|service|image_layers|guests)$'

@@ -13,10 +13,15 @@ mkdir -p "$system/home/user/source"
 git ls-files -z | tar -c --null -T - | tar -x -C "$system/home/user/source"
 chown -R 1000:1000 "$system/home/user"
 
-as_root() { in_root "$system" env -C /home/user/source "$@"; }
+as_root() { in_root "$system" env -C /home/user/source CC=clang-22 "$@"; }
 as_user() { as_root setpriv --reuid 1000 --regid 1000 --clear-groups env HOME=/home/user CLUSTERD_HTTP=off "$@"; }
-# CMake depends on procps, whose script only applies sysctl.conf at boot.
-services() { find "$system"/etc/{init.d,systemd/system} ! -type d ! -name procps | sort; }
+services() { find "$system"/etc/{init.d,systemd/system} ! -type d | sort; }
+
+echo "Installing the compiler, Python and CMake"
+quietly build/install.log install_python "$system"
+quietly build/install.log as_root sh -ec 'apt-get update && apt-get install -y --no-install-recommends clang-22'
+micromamba create -qy --always-copy -p "$system/usr/local/lib/cmake" --relocate-prefix /usr/local/lib/cmake -c conda-forge cmake=4.4
+ln -s /usr/local/lib/cmake/bin/{cmake,cpack,ctest} "$system/usr/local/bin"
 
 echo "Installing the build's packages"
 before=$(services)
