@@ -7,10 +7,26 @@
 #ifndef CLUSTERD_RECORDS_PATH_CHECK_H
 #define CLUSTERD_RECORDS_PATH_CHECK_H
 
+#include <string.h>
+
 #define PATH_CHECK_PROGRAM "clusterd-check-paths" /* No file has this name; see launch_execute. */
 
 /* The `listing` of a file begins with this character. It describes the files beside it, and nodes do not compare it. */
 #define PATH_COMPANIONS '+'
+
+/* The companions of a file are the paths that begin with this many bytes of its absolute path, and a dot. That leaves out
+ * the last extension, and a compressor's after it. */
+static inline size_t path_companion_stem(const char *path)
+{
+	static const char *const compressed[] = {".gz", ".bgz", ".bz2", ".xz", ".zst"};
+	const char *name = strrchr(path, '/') + 1, *dot = name[0] != '\0' ? strrchr(name + 1, '.') : NULL;
+	for (size_t i = 0; dot != NULL && i < sizeof compressed / sizeof *compressed; i++) {
+		const char *inner = memrchr(name + 1, '.', (size_t)(dot - name - 1));
+		if (inner != NULL && strcmp(dot, compressed[i]) == 0)
+			return (size_t)(inner - path);
+	}
+	return dot != NULL ? (size_t)(dot - path) : strlen(path);
+}
 
 enum path_check_kind {
 	PATH_CHECK_INPUT = 'i',    /* The stamp that a Path must have follows, then a colon, and then its path. */

@@ -263,6 +263,10 @@ class Reuse(FileTest):
                                                  ("ref.dict", True), ("ref2.fa", False))):
             (self.root / name).write_text("x" * number)
             self.assertEqual(self.ran(), ["Beside"] * counts, name)
+        self.command = ("run", "beside.flow", "packed.fa.gz", "--resume")
+        for name in "packed.fa.gz", "packed.dict":
+            (self.root / name).write_text("x")
+            self.assertEqual(self.ran(), ["Beside"], name)
 
     def test_a_path_that_changes_during_a_step_gives_nothing_to_reuse(self):
         self.write("[file]")

@@ -208,10 +208,9 @@ struct writing {
 static int drop_written_companions(void *context, struct slice value, struct buffer *out)
 {
 	const struct writing *writing = context;
-	const char *path = json_keep(writing->arena, json_get(value, "path")), *name = strrchr(path, '/');
-	const char *dot = name != NULL && name[1] != '\0' ? strrchr(name + 2, '.') : NULL;
+	const char *path = json_keep(writing->arena, json_get(value, "path"));
 	const char *listing = json_keep(writing->arena, json_get(value, "listing"));
-	size_t stem = dot != NULL ? (size_t)(dot - path) : strlen(path);
+	size_t stem = path[0] == '/' ? path_companion_stem(path) : strlen(path);
 	bool writes_one = false;
 	JSON_EACH (check, writing->checks) {
 		const char *output = json_keep(writing->arena, check) + 1;

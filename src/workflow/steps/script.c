@@ -47,6 +47,7 @@ struct command_word *script_command(const struct definition *definition, struct 
                                     uint32_t *ret_count)
 {
 	struct buffer whole = BUFFER_EMPTY;
+	buffer_append_string(&whole, "shopt -s inherit_errexit; "); /* Otherwise a failure inside $(…) is ignored. */
 	for (uint32_t i = 0; i < definition->param_count; i++)
 		script_each_variable(&definition->params[i], SLICE("null"), add_assignment, &whole);
 	buffer_append_slice(&whole, text);

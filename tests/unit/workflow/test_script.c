@@ -108,6 +108,7 @@ static void any_failure_ends_the_script(void **state)
 {
 	(void)state;
 	assert_string_equal(run("process P() -> () { script = \"(exit 3) | cat; echo after\" }", "{}"), "=3");
+	assert_string_equal(run("process P() -> () { script = \"n=$(false; echo 1); echo $n\" }", "{}"), "=1");
 	assert_string_equal(
 		run("process P(a: Text) -> () { script = \"\"\"\n  true\n  echo $b\n\"\"\" }", "{\"a\":\"\"}"),
 		"script: line 2: b: unbound variable\n=1");

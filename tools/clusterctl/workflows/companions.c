@@ -86,7 +86,7 @@ const char *companions_digest(const char *path)
 	struct slice parent = {path, (size_t)(name - path)};
 	if (name_map_get(&directories, parent) == NULL)
 		list_directory(parent);
-	char *prefix = mem_format("%.*s.", (int)(dot != NULL ? (size_t)(dot - path) : strlen(path)), path);
+	char *prefix = mem_format("%.*s.", (int)path_companion_stem(path), path);
 	struct group *group = unconst(name_map_get(&groups, slice_of(prefix)));
 	mem_free(prefix);
 	if (group == NULL || (dot != NULL && group->members->next == NULL))

@@ -1,5 +1,5 @@
 /* Tools read more than the file that they are given: ref.fa comes with ref.fa.fai and ref.dict. The companions of a file are
- * the other entries of its directory whose names begin with its own name, without the last extension, and a dot. Their digest
+ * the other entries of its directory whose names begin like its own (path_companion_stem). Their digest
  * goes into the file's Path value, and so into the key for reuse. */
 #ifndef CLUSTERCTL_COMPANIONS_H
 #define CLUSTERCTL_COMPANIONS_H
