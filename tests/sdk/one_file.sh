@@ -5,7 +5,7 @@ file=$3
 if [[ $file = *.py ]]; then
 	# shellcheck source=sdk_lib.sh
 	. "$(dirname "$0")/sdk_lib.sh"
-	run_pytest "$tests/$file"
+	CLUSTERCTL_PROGRAM=$CLUSTERCTL run_pytest "$tests/$file"
 else
 	# shellcheck source=typescript_lib.sh
 	. "$(dirname "$0")/typescript_lib.sh"

@@ -10,8 +10,8 @@ from .converters import register_converter
 from .definitions import Schedule
 from .directories import Directory
 from .errors import (
-    APIError, DefinitionWarning, Error, NondeterminismError, NonRetryableError, RequestError, RetryableError,
-    StepError, UnavailableError, UnreadableValueError, WorkflowError,
+    APIError, DefinitionWarning, Error, NondeterminismError, NonRetryableError, ReplayError, RequestError,
+    RetryableError, StepError, UnavailableError, UnreadableValueError, WorkflowError,
 )
 from .lease import Lease
 from .lock import Lock
@@ -51,6 +51,7 @@ __all__ = [
     "NondeterminismError",
     "Pending",
     "Request",
+    "ReplayError",
     "RequestError",
     "RetryableError",
     "Schedule",

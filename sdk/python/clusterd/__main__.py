@@ -1,4 +1,4 @@
-"""`python -m clusterd register app.py` and `python -m clusterd check app.py`."""
+"""The commands `register`, `check` and `replay` of `python -m clusterd`."""
 
 from __future__ import annotations
 
@@ -8,13 +8,15 @@ import importlib.util
 import sys
 from pathlib import Path
 
-from .errors import Error
+from .errors import Error, ReplayError
+from .replaying import find_workflow, load_journal, play
 from .worker import Loaded, Worker
 
 NO_STRICT = "only warn if a field may have been renamed in a value that no worker has read"
 COMMANDS = {
     "register": "declare the program's workflows and steps, so that its workers need only the role work",
     "check": "replay all unfinished instances with the program's code; exit with 1 if one could not continue",
+    "replay": "run the function of one instance against its journal, without its steps, and print the result",
 }
 
 
@@ -45,6 +47,23 @@ def load(program: str) -> list[Worker]:
     return workers
 
 
+def replay(program: str, source: str) -> int:
+    """The function's own exception passes through, so that it has its traceback and a debugger can take over."""
+    try:
+        workers = load(program)
+        journal = load_journal(workers[0]._connect(), int(source) if source.isdecimal() else source)
+        definition = find_workflow({name: each for one in workers for name, each in one.definitions.items()}, journal)
+    except (Error, OSError) as error:
+        print(f"clusterd: {error}", file=sys.stderr)
+        return 2
+    try:
+        print(repr(play(definition, journal)))
+    except ReplayError as error:
+        print(error)
+        return 0 if error.waits else 1
+    return 0
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m clusterd", description="Manages workflows written in Python.")
     commands = parser.add_subparsers(dest="command", required=True)
@@ -54,8 +73,12 @@ def main() -> int:
         if name == "check":
             command.add_argument("--no-strict", dest="strict", action="store_false", help=NO_STRICT)
             command.add_argument("--strict", action="store_true", default=True, help=argparse.SUPPRESS)
+        if name == "replay":
+            command.add_argument("source", help="the id of an instance, or a file from `clusterctl workflow journal`")
     options = parser.parse_args()
     sys.argv = [options.program]
+    if options.command == "replay":
+        return replay(options.program, options.source)
     try:
         workers = load(options.program)
         if options.command == "register":

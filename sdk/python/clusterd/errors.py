@@ -128,6 +128,14 @@ class RequestError(Error):
         self.instance = instance
 
 
+class ReplayError(Error):
+    """`Worker.replay` has reached no result. The message says where the function waits, or how the code differs."""
+
+    def __init__(self, message: str, waits: bool = False) -> None:
+        super().__init__(message)
+        self.waits = waits  # The code agrees with the journal, which ends before the function does.
+
+
 class NondeterminismError(Error):
     """A workflow function did something that a replay cannot repeat."""
 

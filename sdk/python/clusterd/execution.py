@@ -173,7 +173,7 @@ class Execution:
     @contextlib.contextmanager
     def _rehearse(self, journal: Sequence[Entry]) -> Iterator[Execution]:
         """Gives a copy of the function whose commands and logs go nowhere. Its mismatch only ends the rehearsal."""
-        self._rehearsal = rehearsal = Execution(self.definition, self.instance, journal)
+        self._rehearsal = rehearsal = type(self)(self.definition, self.instance, journal)
         rehearsal._cancel_comes = rehearsal.is_trial = True
         rehearsal.origin = self.origin
         try:

@@ -11,7 +11,7 @@ import multiprocessing
 import os
 from typing import TYPE_CHECKING, Any, Awaitable, Callable, Literal, NamedTuple, Sequence, TypeVar, overload
 
-from . import logs, retirement, signals
+from . import logs, replaying, retirement, signals
 from .attempt_context import share_decimals
 from .checking import Warnings, check_instance
 from .client import Client
@@ -330,6 +330,21 @@ class Worker:
                     elif doubts:
                         logs.log.warning(MAYBE_RENAMED, definition.name, row["id"], doubts[0])
         return sorted(found)
+
+    def replay(self, source: int | str | os.PathLike[str]) -> Any:
+        """Runs a workflow function against an instance's journal. It runs no step, and has no time limit.
+
+        Args:
+            source: The id of an instance, which needs the role `read`, or a file from `clusterctl workflow journal`.
+
+        Returns:
+            What the function returns. If the function raises an exception, so does this method.
+
+        Raises:
+            ReplayError: The function waits for more than the journal has, or does something else than it records.
+        """
+        journal = replaying.load_journal(self._connect(), source)
+        return replaying.play(replaying.find_workflow(self.definitions, journal), journal)
 
     def run(self) -> None:
         """Declares the workflows and steps, and serves until `stop` or, on the main thread, SIGTERM or SIGINT.

@@ -68,6 +68,19 @@ export class TimeoutError extends ClusterdError {}
 /** A value is encrypted with a key that this program lacks, or its file cannot be read. */
 export class UnreadableValueError extends ClusterdError {}
 
+/** `Worker.replay` has reached no result. The message says what the function waits for, or how the code differs. */
+export class ReplayError extends ClusterdError {
+  /** @param waits The code agrees with the journal, which ends before the function does. */
+  constructor(
+    message: string,
+    readonly waits = false,
+    options?: { cause?: unknown },
+  ) {
+    super(message, options);
+    checkCall("new", "ReplayError", arguments);
+  }
+}
+
 /** A workflow finished without a result. `state` tells how, for example "failed" or "cancelled". */
 export class WorkflowError extends ClusterdError {
   /** The name of the error that the function has thrown, or "" if there is none. */
@@ -251,6 +264,7 @@ const NAMES = new Map<unknown, string>(
   Object.entries({
     ClusterdError,
     ApiError,
+    ReplayError,
     UnavailableError,
     UnreadableValueError,
     TimeoutError,

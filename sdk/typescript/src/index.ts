@@ -21,6 +21,7 @@ export {
   ClusterdError,
   NondeterminismError,
   NonRetryableError,
+  ReplayError,
   RequestError,
   RetryableError,
   StepError,

@@ -42,6 +42,7 @@ export const SIGNATURES = {
     TestCluster: [2, ...SIMULATION, "replay"], Database: 1, Outbox: [2, "codec", "middleware"],
     ClusterdError: [2, "cause"], NonRetryableError: [2, "cause", "details"], CrashTestError: [2, "cause"],
     RetryableError: [2, "after", "cause", "details"], ApiError: 2, WorkflowError: 4, StepError: 6, RequestError: 3,
+    ReplayError: [3, "cause"],
   },
   client: {
     start: [3, ...START, "reuseKey"], run: [3, ...START, "reuseKey", ...WAIT], startMany: 3, wait: [2, ...WAIT],
@@ -62,7 +63,7 @@ export const SIGNATURES = {
   store: { put: 3, get: 3, delete: 3 },
   encryption: { encode: 1, decode: 1 },
   worker: {
-    process: 3, step: 3, task: 3, workflow: 3, declare: 0, register: 0, check: [1, "strict"],
+    process: 3, step: 3, task: 3, workflow: 3, declare: 0, register: 0, check: [1, "strict"], replay: 1,
     run: 0, serve: 0, stop: 0,
   },
   ctx: {

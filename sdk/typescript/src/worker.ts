@@ -4,6 +4,7 @@ import { Slots, type Call, type Handler } from "./calls.js";
 import { Client } from "./client.js";
 import { check, type Mismatch } from "./code/check.js";
 import { checks } from "./code/checks.js";
+import { replayLocally } from "./code/local_replay.js";
 import { renamedArgument } from "./code/comparison.js";
 import { findFilled, outline } from "./code/defaults.js";
 import { Host } from "./code/host.js";
@@ -360,6 +361,17 @@ export class Worker {
     catchStrayErrors();
     await watch();
     return check(this.#connect(), this.functions, options?.strict ?? true);
+  }
+
+  /**
+   * Runs a workflow function against an instance's journal. It runs no step, and has no time limit.
+   * @param source The id of an instance, which needs the role `read`, or a file from `clusterctl workflow journal`.
+   * @returns What the function returns. If the function throws, so does this method.
+   * @throws ReplayError if the function waits for more than the journal has, or does something else than it records.
+   */
+  async replay(source: number | string | URL): Promise<unknown> {
+    catchStrayErrors();
+    return replayLocally(this.#connect().transport, this.functions, source);
   }
 
   /**

@@ -220,6 +220,15 @@ static const struct command_line commands[] = {
 		.run = run_history,
 	},
 	{
+		.words = "workflow journal",
+		.usage = "ID",
+		.summary = "print the journal of a workflow function as JSON, for `replay` in the SDKs",
+		.example = "clusterctl workflow journal 12",
+		.values_min = 1,
+		.values_max = 1,
+		.run = run_workflow_journal,
+	},
+	{
 		.words = "workflow logs",
 		.usage = "ID",
 		.summary = "print what the steps of a workflow have logged",

@@ -19,6 +19,7 @@ int run_start(struct context *context, const struct arguments *arguments);
 int run_workflow_list(struct context *context, const struct arguments *arguments);
 int run_workflow_show(struct context *context, const struct arguments *arguments);
 int run_history(struct context *context, const struct arguments *arguments);
+int run_workflow_journal(struct context *context, const struct arguments *arguments);
 int run_workflow_stream(struct context *context, const struct arguments *arguments);
 int run_workflow_logs(struct context *context, const struct arguments *arguments);
 int run_workflow_recreate(struct context *context, const struct arguments *arguments);

@@ -56,6 +56,8 @@ export class Execution {
   doubts?: string[];
   /** In `check`, it gets the differences that only cause a warning. */
   notes?: string[];
+  /** In `Worker.replay`, it gets the function's own result or error. */
+  own?: { result?: unknown; error?: unknown };
   origin: Origin = {};
   outgoingTrace?: string; // The trace context that the function passes on, instead of that of its origin.
   outbox?: Outbox; // The chunks that the function has written.
@@ -218,6 +220,10 @@ export class Execution {
     return this.#open.get(ref)?.run;
   }
 
+  get awaited(): string[] {
+    return [...this.#open.values()].map(label);
+  }
+
   isOpen(ref: number): boolean {
     return !this.over && this.#open.has(ref);
   }
@@ -308,6 +314,7 @@ export class Execution {
       };
       const result = await through(middleware, "workflow", ctx, schema ? checked : () => body(ctx, args as never));
       if (!this.#isAlive()) return;
+      if (this.own) this.own.result = result;
       const members = membersOf("value", pack(result, "the workflow's result"), this.origin.isOld);
       const end = () => this.#end(`{"op":"return",${members}}`, "returns", { state: "completed" });
       // It may return without awaiting its restart.
@@ -464,7 +471,7 @@ export class Execution {
 
   /** A write among the answered outcomes is sent: release 0.10 has done so, and its instances must replay. */
   noteRequest(writes: boolean): void {
-    if (writes && (!this.isAnswered || this.blocked || this.trial || this.doubts)) {
+    if (writes && (!this.isAnswered || this.blocked || this.trial || this.doubts || this.own)) {
       this.block("mismatch", clientWrite());
       throw new ClusterdError(this.blocked!.message);
     }
@@ -489,6 +496,7 @@ export class Execution {
   }
 
   #fail(thrown: unknown, hasStack = true): void {
+    if (this.own && !this.over) this.own.error = thrown;
     const { type, message, traceback, extras } = describe(thrown);
     const error = thrown instanceof StepError ? sendableText(thrown.summary, 4000) : message;
     if ((this.trial || this.doubts) && this.isAnswered)
