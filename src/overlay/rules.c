@@ -1,17 +1,21 @@
-/* See rules.h. Only numbers of the map enter a script, never its names.
+/* See rules.h. Only numbers of the map enter a script, and the names of its networks in hexadecimal. A set or chain
+ * is named after what it stands for, so that it keeps its name when the rest of the map changes.
  *
  * New releases of nft reserve new words, and a name cannot be quoted. So every variable, set, map and chain has a name
  * that starts with "clusterd_". A table is called "clusterd", or is named after an interface whose name has a hash. */
 #include "overlay/rules.h"
 
+#include "base/hex.h"
 #include "base/memory.h"
 #include "overlay/protocol.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #define TRANSPORT "meta l4proto { tcp, udp }"
 /* Makes a TCP connection use packets that fit its routes, even if no ICMP message reaches the other end. */
 #define CLAMP_SEGMENTS "tcp flags syn tcp option maxseg size set rt mtu"
+#define SERVICE_CHAIN "clusterd_service_%08x" /* with its address */
 #define FROM_HOST "iifname \"" RULES_HOST_LINK "\""
 #define TO_HOST "oifname \"" RULES_HOST_LINK "\""
 
@@ -87,21 +91,6 @@ void rules_reach(const struct network_view *view, struct table *tasks)
 
 /* --- Sets --- */
 
-/* Each element ends with a comma. nft accepts no empty list. This finishes `elements`. */
-static void write_set(struct buffer *out, const char *declaration, const char *type, struct buffer *elements)
-{
-	buffer_format(out, "\t%s { %s;", declaration, type);
-	if (elements->size != 0)
-		buffer_format(out, " elements = {%s };", buffer_string(elements));
-	buffer_append_string(out, " }\n");
-	buffer_finish(elements);
-}
-
-static void begin_table(struct buffer *out, const char *name)
-{
-	buffer_format(out, "table ip %s\ndelete table ip %s\ntable ip %s {\n", name, name, name);
-}
-
 /* The trial loads all scripts together, so each needs its own `prefix`. */
 static void define_range(const struct network_map *map, const char *prefix, struct buffer *out)
 {
@@ -132,26 +121,48 @@ static struct map_task *sort_tasks(const struct network_map *map)
 
 /* --- The router --- */
 
-static void write_networks(const struct network_map *map, struct buffer *out)
+/* Returns the names of the networks' sets, by their numbers. */
+static const char **write_networks(const struct network_map *map, struct arena *arena, struct nft_table *table)
 {
+	const char **names = arena_alloc(arena, (map->service_count + 1) * sizeof *names);
 	struct buffer members = BUFFER_EMPTY;
+	struct buffer name = BUFFER_EMPTY;
 	for (size_t i = 0; i < map->service_count; i++) {
 		const struct map_service *service = &map->services[i];
 		for (size_t k = service->first_task; k < service->first_task + service->task_count; k++)
 			buffer_format(&members, " " IPV4_FORMAT ",", IPV4_ARGS(map->tasks[k].address));
 		if (i + 1 < map->service_count && service[1].network == service->network)
 			continue;
-		buffer_format(out, "\tset clusterd_network%zu", service->network);
-		write_set(out, "", "type ipv4_addr", &members);
+		buffer_clear(&name);
+		buffer_append_string(&name, "clusterd_network_");
+		hex_append(&name, service->network_name, strlen(service->network_name));
+		names[service->network] = arena_string(arena, buffer_slice(&name));
+		nft_add_set(table, names[service->network], "ipv4_addr", &members);
 	}
+	buffer_finish(&name);
+	return names;
+}
+
+/* Most tasks are in one network, and share its chain. Each of the others gets a chain of its own. */
+static void write_guard(const struct map_task *entries, size_t count, const char *const *networks,
+                        struct nft_table *table, struct buffer *guards)
+{
+	struct buffer rules = BUFFER_EMPTY;
+	char *name = count == 1 ? mem_format("%s_guard", networks[entries->network])
+	                        : mem_format("clusterd_guard_%08x", entries->address);
+	for (size_t i = 0; i < count; i++)
+		buffer_format(&rules, " ip saddr @%s accept;", networks[entries[i].network]);
+	buffer_append_string(&rules, " goto clusterd_refuse;");
+	nft_add_chain(table, name, &rules);
+	buffer_format(guards, " " IPV4_FORMAT " : goto %s,", IPV4_ARGS(entries->address), name);
+	mem_free(name);
 }
 
 /* The node of the destination decides who may connect. The client's node checks too, because the tunnel silently drops
- * packets from a task that the other node does not know. Tasks that are in the same networks share a chain. */
-static void write_tasks(const struct network_map *map, struct buffer *out)
+ * packets from a task that the other node does not know. */
+static void write_tasks(const struct network_map *map, const char *const *networks, struct nft_table *table)
 {
 	struct map_task *tasks = sort_tasks(map);
-	struct table chains = {0};
 	struct buffer local = BUFFER_EMPTY;
 	struct buffer outbound = BUFFER_EMPTY;
 	struct buffer guards = BUFFER_EMPTY;
@@ -161,15 +172,7 @@ static void write_tasks(const struct network_map *map, struct buffer *out)
 		uint32_t address = tasks[first].address;
 		for (end = first + 1; end < map->task_count && tasks[end].address == address;)
 			end++;
-		/* Most tasks are in one network. Each of the others gets a chain of its own. */
-		size_t chain = end - first == 1 ? tasks[first].network : map->service_count + first;
-		if (table_add(&chains, chain, 1) == 1) {
-			buffer_format(out, "\tchain clusterd_guard%zu {", chain);
-			for (size_t i = first; i < end; i++)
-				buffer_format(out, " ip saddr @clusterd_network%zu accept;", tasks[i].network);
-			buffer_append_string(out, " goto clusterd_refuse; }\n");
-		}
-		buffer_format(&guards, " " IPV4_FORMAT " : goto clusterd_guard%zu,", IPV4_ARGS(address), chain);
+		write_guard(&tasks[first], end - first, networks, table, &guards);
 		if (tasks[first].router != map->router) {
 			buffer_format(&remote, " " IPV4_FORMAT ",", IPV4_ARGS(address));
 			continue;
@@ -183,59 +186,53 @@ static void write_tasks(const struct network_map *map, struct buffer *out)
 		if (one->router != map->router)
 			buffer_format(&remote, " " IPV4_FORMAT ",", IPV4_ARGS(one->address));
 	}
-	write_set(out, "map clusterd_guards", "type ipv4_addr : verdict", &guards);
-	write_set(out, "set clusterd_local_tasks", "type ipv4_addr", &local);
-	write_set(out, "set clusterd_outbound", "type ipv4_addr", &outbound);
-	write_set(out, "set clusterd_remote_tasks", "type ipv4_addr", &remote);
-	write_set(out, "set clusterd_to_itself", "type ipv4_addr . ipv4_addr", &own);
-	table_finish(&chains);
+	nft_add_set(table, "clusterd_guards", "ipv4_addr : verdict", &guards);
+	nft_add_set(table, "clusterd_local_tasks", "ipv4_addr", &local);
+	nft_add_set(table, "clusterd_outbound", "ipv4_addr", &outbound);
+	nft_add_set(table, "clusterd_remote_tasks", "ipv4_addr", &remote);
+	nft_add_set(table, "clusterd_to_itself", "ipv4_addr . ipv4_addr", &own);
 	mem_free(tasks);
 }
 
 /* A service without a backend has no rule. Its address is then refused like any other that is not in use.
  *
- * The random number goes through the packet's mark, which the kernel clears when the packet leaves the namespace. A map
- * whose key has the type of numgen would need no mark, but nft 1.1.7 stores its keys in the wrong byte order. */
-static void write_services(const struct network_view *view, struct buffer *out)
+ * The backends are in the rules and not in a map, so a packet sees either all the old ones or all the new ones. */
+static void write_services(const struct network_view *view, const char *const *networks, struct nft_table *table)
 {
 	const struct network_map *map = &view->map;
 	uint32_t *addresses = mem_array(map->task_count + 1, sizeof *addresses);
-	struct buffer backends = BUFFER_EMPTY;
-	struct buffer chains = BUFFER_EMPTY;
+	struct buffer rules = BUFFER_EMPTY;
 	struct buffer services = BUFFER_EMPTY;
-	size_t offset = 0;
-	for (size_t i = 0; i < map->service_count; i++) {
-		size_t count = choose_backends(view, &map->services[i], addresses);
+	for (const struct map_service *service = map->services; service < map->services + map->service_count;
+	     service++) {
+		char name[32];
+		size_t count = choose_backends(view, service, addresses);
 		if (count == 0)
 			continue;
-		buffer_format(&services, " " IPV4_FORMAT " : goto clusterd_service%zu,",
-		              IPV4_ARGS(map->services[i].address), i);
-		buffer_format(&chains,
-		              "\tchain clusterd_service%zu { ip saddr @clusterd_network%zu meta mark set numgen random "
-		              "mod %zu "
-		              "offset %zu dnat to meta mark map @clusterd_backends; }\n",
-		              i, map->services[i].network, count, offset);
-		for (size_t k = 0; k < count; k++)
-			buffer_format(&backends, " %zu : " IPV4_FORMAT ",", offset++, IPV4_ARGS(addresses[k]));
+		snprintf(name, sizeof name, SERVICE_CHAIN, service->address);
+		buffer_format(&services, " " IPV4_FORMAT " : goto %s,", IPV4_ARGS(service->address), name);
+		buffer_format(&rules, " ip saddr != @%s return;", networks[service->network]);
+		for (size_t k = 0; k < count; k++) {
+			if (k + 1 < count)
+				buffer_format(&rules, " numgen random mod %zu 0", count - k);
+			buffer_format(&rules, " dnat to " IPV4_FORMAT ";", IPV4_ARGS(addresses[k]));
+		}
+		nft_add_chain(table, name, &rules);
 	}
-	write_set(out, "map clusterd_backends", "type mark : ipv4_addr", &backends);
-	buffer_append_slice(out, buffer_slice(&chains));
 	/* Networks may choose the same address, and the chain of a service returns for a client of another network. */
-	buffer_append_string(out, "\tchain clusterd_fixed {");
 	for (const struct map_fixed *fixed = map->fixed; fixed < map->fixed + map->fixed_count; fixed++) {
 		if (choose_backends(view, &map->services[fixed->service], addresses) > 0)
-			buffer_format(out, " ip daddr " IPV4_FORMAT " jump clusterd_service%zu;",
-			              IPV4_ARGS(fixed->address), fixed->service);
+			buffer_format(&rules, " ip daddr " IPV4_FORMAT " jump " SERVICE_CHAIN ";",
+			              IPV4_ARGS(fixed->address), map->services[fixed->service].address);
 	}
-	buffer_append_string(out, " }\n");
-	write_set(out, "map clusterd_services", "type ipv4_addr : verdict", &services);
-	buffer_finish(&chains);
+	nft_add_chain(table, "clusterd_fixed", &rules);
+	nft_add_set(table, "clusterd_services", "ipv4_addr : verdict", &services);
 	mem_free(addresses);
 }
 
 /* A port on a loopback address takes connections only from the host's own address, which the host accepts from nobody
  * else as a source. */
-static void write_ports(const struct network_view *view, struct buffer *out)
+static void write_ports(const struct network_view *view, struct nft_table *table)
 {
 	const struct network_map *map = &view->map;
 	struct buffer ports[2] = {BUFFER_EMPTY, BUFFER_EMPTY};
@@ -245,16 +242,17 @@ static void write_ports(const struct network_view *view, struct buffer *out)
 			buffer_format(&ports[ipv4_is_loopback(map_port_address(map, port))],
 			              " %u : " IPV4_FORMAT " . %u,", port->outer, IPV4_ARGS(task), port->inner);
 	}
-	write_set(out, "map clusterd_ports", "type inet_service : ipv4_addr . inet_service", &ports[0]);
-	write_set(out, "map clusterd_loopback_ports", "type inet_service : ipv4_addr . inet_service", &ports[1]);
+	nft_add_set(table, "clusterd_ports", "inet_service : ipv4_addr . inet_service", &ports[0]);
+	nft_add_set(table, "clusterd_loopback_ports", "inet_service : ipv4_addr . inet_service", &ports[1]);
 }
 
 /* An address may be listed twice, which nft accepts. */
-static void write_ingress(const struct network_map *map, struct buffer *out)
+static void write_ingress(const struct network_map *map, struct nft_table *table)
 {
 	struct buffer routers = BUFFER_EMPTY;
 	struct buffer upstreams = BUFFER_EMPTY;
 	struct buffer ports = BUFFER_EMPTY;
+	struct buffer rules = BUFFER_EMPTY;
 	for (size_t i = 0; i < map->ingress_count; i++)
 		buffer_format(&routers, " " IPV4_FORMAT ",", IPV4_ARGS(map->ingresses[i]));
 	for (const struct map_upstream *one = map->upstreams; one < map->upstreams + map->upstream_count; one++) {
@@ -262,17 +260,19 @@ static void write_ingress(const struct network_map *map, struct buffer *out)
 		buffer_format(&ports, " " IPV4_FORMAT " . %u : " IPV4_FORMAT " . %u,", IPV4_ARGS(one->address),
 		              one->outer, IPV4_ARGS(one->address), one->inner);
 	}
-	write_set(out, "map clusterd_upstream_ports", "type ipv4_addr . inet_service : ipv4_addr . inet_service",
-	          &ports);
-	write_set(out, "set clusterd_ingress_routers", "type ipv4_addr", &routers);
-	write_set(out, "set clusterd_upstreams", "type ipv4_addr . inet_service", &upstreams);
-	buffer_format(out, "\tchain clusterd_from_ingress {%s }\n\tchain clusterd_to_upstream {%s",
-	              map->has_ingress ? " dnat ip to ip daddr . tcp dport map @clusterd_upstream_ports;" : "",
-	              map->has_ingress ? " " FROM_HOST " ip saddr $clusterd_first accept;" : "");
-	buffer_append_string(out, " iifname $clusterd_tunnel ip saddr @clusterd_ingress_routers accept; }\n");
+	nft_add_set(table, "clusterd_upstream_ports", "ipv4_addr . inet_service : ipv4_addr . inet_service", &ports);
+	nft_add_set(table, "clusterd_ingress_routers", "ipv4_addr", &routers);
+	nft_add_set(table, "clusterd_upstreams", "ipv4_addr . inet_service", &upstreams);
+	if (map->has_ingress)
+		buffer_append_string(&rules, " dnat ip to ip daddr . tcp dport map @clusterd_upstream_ports;");
+	nft_add_chain(table, "clusterd_from_ingress", &rules);
+	if (map->has_ingress)
+		buffer_append_string(&rules, " " FROM_HOST " ip saddr $clusterd_first accept;");
+	buffer_append_string(&rules, " iifname $clusterd_tunnel ip saddr @clusterd_ingress_routers accept;");
+	nft_add_chain(table, "clusterd_to_upstream", &rules);
 }
 
-static void write_reach(const struct network_view *view, struct buffer *out)
+static void write_reach(const struct network_view *view, struct nft_table *table)
 {
 	struct buffer lists[REACH_ALL] = {BUFFER_EMPTY, BUFFER_EMPTY};
 	struct table tasks = {0};
@@ -282,8 +282,8 @@ static void write_reach(const struct network_view *view, struct buffer *out)
 		if (tasks.entries[i].used && tasks.entries[i].value != REACH_ALL)
 			buffer_format(&lists[tasks.entries[i].value], " " IPV4_FORMAT ",", IPV4_ARGS(address));
 	}
-	write_set(out, "set clusterd_silent_tasks", "type ipv4_addr", &lists[REACH_NONE]);
-	write_set(out, "set clusterd_standby_tasks", "type ipv4_addr", &lists[REACH_OWN_ADDRESS]);
+	nft_add_set(table, "clusterd_silent_tasks", "ipv4_addr", &lists[REACH_NONE]);
+	nft_add_set(table, "clusterd_standby_tasks", "ipv4_addr", &lists[REACH_OWN_ADDRESS]);
 	table_finish(&tasks);
 }
 
@@ -313,21 +313,27 @@ static const char router_forward_chain[] =
 
 /* The reverse path filter has already dropped packets with a false source. No chain relies on its policy, because a new
  * chain gets that only after its rules. */
-void rules_for_router(const struct network_view *view, const char *tunnel, struct buffer *out)
+void rules_for_router(const struct network_view *view, const char *tunnel, struct nft_table *table)
 {
 	const struct network_map *map = &view->map;
+	struct arena arena = {};
+	struct buffer refusal = BUFFER_EMPTY;
+	struct buffer *out = &table->variables;
+	buffer_append_string(&table->name, RULES_TABLE);
 	define_range(map, "clusterd", out);
 	buffer_format(out, "define clusterd_host = " IPV4_FORMAT "\n", IPV4_ARGS(map->host));
 	buffer_format(out, "define clusterd_router = " IPV4_FORMAT "\n", IPV4_ARGS(map->router));
 	buffer_format(out, "define clusterd_tunnel = \"%s\"\ndefine clusterd_probes = %d\n", tunnel, RULES_PROBE_PORT);
-	begin_table(out, RULES_TABLE);
-	buffer_append_string(out, "\tchain clusterd_refuse { meta l4proto tcp reject with tcp reset; reject; }\n");
-	write_networks(map, out);
-	write_tasks(map, out);
-	write_services(view, out);
-	write_ports(view, out);
-	write_ingress(map, out);
-	write_reach(view, out);
+	buffer_append_string(&refusal, " meta l4proto tcp reject with tcp reset; reject;");
+	nft_add_chain(table, "clusterd_refuse", &refusal);
+	const char **networks = write_networks(map, &arena, table);
+	write_tasks(map, networks, table);
+	write_services(view, networks, table);
+	write_ports(view, table);
+	write_ingress(map, table);
+	write_reach(view, table);
+	arena_finish(&arena);
+	out = &table->hooks;
 	buffer_format(out, "\tchain clusterd_output { type filter hook output priority -300; meta mark %d notrack; }\n",
 	              RULES_RESET_MARK);
 	buffer_append_string(out, router_forward_chain);
@@ -360,13 +366,12 @@ void rules_for_router(const struct network_view *view, const char *tunnel, struc
 		"\t\tip saddr @clusterd_local_tasks icmp type echo-request accept\n"
 		"\t\tiifname $clusterd_tunnel ip saddr != @clusterd_remote_tasks udp dport $clusterd_probes accept\n"
 		"\t\tgoto clusterd_refuse\n"
-		"\t}\n"
-		"}\n");
+		"\t}\n");
 }
 
 /* --- The host --- */
 
-static void write_host_sets(const struct network_view *view, struct buffer *out)
+static void write_host_sets(const struct network_view *view, struct nft_table *table)
 {
 	const struct network_map *map = &view->map;
 	struct buffer everywhere = BUFFER_EMPTY;
@@ -389,29 +394,30 @@ static void write_host_sets(const struct network_view *view, struct buffer *out)
 		if (table_add(&seen, port->outer, 1) == 1)
 			buffer_format(&endpoints, " %u : " IPV4_FORMAT ",", port->outer, IPV4_ARGS(port->address));
 	}
-	write_set(out, "set clusterd_everywhere", "type inet_service", &everywhere);
-	write_set(out, "set clusterd_bound", "type ipv4_addr . inet_service", &bound);
-	write_set(out, "map clusterd_endpoints", "type inet_service : ipv4_addr", &endpoints);
+	nft_add_set(table, "clusterd_everywhere", "inet_service", &everywhere);
+	nft_add_set(table, "clusterd_bound", "ipv4_addr . inet_service", &bound);
+	nft_add_set(table, "clusterd_endpoints", "inet_service : ipv4_addr", &endpoints);
 	table_finish(&seen);
 }
 
-void rules_for_host(const struct network_view *view, const char *link, struct buffer *out)
+void rules_for_host(const struct network_view *view, const char *link, struct nft_table *table)
 {
+	struct buffer rules = BUFFER_EMPTY;
+	struct buffer *out = &table->variables;
+	buffer_append_string(&table->name, link);
 	buffer_format(out, "define clusterd_host_end = " IPV4_FORMAT "\n", IPV4_ARGS(view->map.host));
 	buffer_format(out, "define clusterd_router_end = " IPV4_FORMAT "\n", IPV4_ARGS(view->map.router));
 	buffer_format(out, "define clusterd_link = \"%s\"\n", link);
 	define_range(&view->map, "clusterd_host", out);
-	begin_table(out, link);
-	write_host_sets(view, out);
+	write_host_sets(view, table);
 	/* The table outlasts a killed router, but the route does not. Requests must not take the default route then. */
-	buffer_append_string(out, "\tchain clusterd_to_tasks {");
 	if (view->map.has_ingress)
-		buffer_format(out,
+		buffer_format(&rules,
 		              " meta skgid %d oifname $clusterd_link snat to $clusterd_host_first; meta skgid %d drop;",
 		              INGRESS_GROUP, INGRESS_GROUP);
-	buffer_append_string(out, " }\n");
+	nft_add_chain(table, "clusterd_to_tasks", &rules);
 	buffer_append_string(
-		out,
+		&table->hooks,
 		"\tchain clusterd_publish {\n"
 		"\t\t" TRANSPORT " th dport @clusterd_everywhere dnat to $clusterd_router_end\n"
 		"\t\t" TRANSPORT " ip daddr . th dport @clusterd_bound dnat to $clusterd_router_end\n"
@@ -440,21 +446,22 @@ void rules_for_host(const struct network_view *view, const char *link, struct bu
 		"\t\tiifname $clusterd_link ct state invalid drop\n"
 		"\t\tiifname $clusterd_link " CLAMP_SEGMENTS "\n"
 		"\t\toifname $clusterd_link " CLAMP_SEGMENTS "\n"
-		"\t}\n"
-		"}\n");
+		"\t}\n");
 }
 
 /* --- A task --- */
 
-void rules_for_task(const char *table, struct buffer *out)
+void rules_for_task(const char *name, struct buffer *out)
 {
-	begin_table(out, table);
-	buffer_append_string(out, "\tchain clusterd_output {\n"
-	                          "\t\ttype nat hook output priority -100;\n"
-	                          "\t\tip daddr " RULES_DOCKER_NAME_SERVER " " TRANSPORT
-	                          " th dport 53 dnat to " ROUTER_GATEWAY "\n"
-	                          "\t}\n"
-	                          "}\n");
+	struct nft_table table = {};
+	buffer_append_string(&table.name, name);
+	buffer_append_string(&table.hooks, "\tchain clusterd_output {\n"
+	                                   "\t\ttype nat hook output priority -100;\n"
+	                                   "\t\tip daddr " RULES_DOCKER_NAME_SERVER " " TRANSPORT
+	                                   " th dport 53 dnat to " ROUTER_GATEWAY "\n"
+	                                   "\t}\n");
+	nft_write_whole(&table, out);
+	nft_table_finish(&table);
 }
 
 /* --- The tunnel --- */

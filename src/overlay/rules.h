@@ -15,6 +15,7 @@
 
 #include "base/buffer.h"
 #include "overlay/map.h"
+#include "overlay/nft_table.h"
 
 #define RULES_HOST_LINK "host" /* the router's end of the link to the host */
 #define RULES_PROBE_PORT 7     /* UDP, on the address of each router */
@@ -41,11 +42,11 @@ enum task_reach { REACH_NONE, REACH_OWN_ADDRESS, REACH_ALL };
 /* Adds that of each task, by its address. */
 void rules_reach(const struct network_view *view, struct table *tasks);
 
-/* These scripts replace their table in one transaction. `link` is the host's end of the link, and names its table. */
-void rules_for_router(const struct network_view *view, const char *tunnel, struct buffer *out);
-void rules_for_host(const struct network_view *view, const char *link, struct buffer *out);
-/* For a task's own namespace: sends the queries for Docker's name server to the router's. */
-void rules_for_task(const char *table, struct buffer *out);
+/* These fill an empty table. `link` is the host's end of the link, and names its table. */
+void rules_for_router(const struct network_view *view, const char *tunnel, struct nft_table *table);
+void rules_for_host(const struct network_view *view, const char *link, struct nft_table *table);
+/* For a task's own namespace: a script that sends the queries for Docker's name server to the router's. */
+void rules_for_task(const char *name, struct buffer *out);
 /* For `wg syncconf`. `endpoints` has IP:PORT for each peer, or NULL if its host name could not be resolved. */
 void rules_for_tunnel(const struct network_map *map, const char *private_key, const char *const *endpoints,
                       struct buffer *out);

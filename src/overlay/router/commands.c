@@ -79,6 +79,32 @@ int command_run(int namespace, const char *const *argv, struct slice input, stru
 	return program_run(&call, error);
 }
 
+/* A call that fails may have had its effect, and changes are not idempotent. So the next attempt replaces the table. */
+int command_load_table(int namespace, struct nft_table *loaded, struct nft_table *wanted, struct error *error)
+{
+	const char *const argv[] = {"nft", "-f", "-", nullptr};
+	struct buffer script = BUFFER_EMPTY;
+	bool is_done = nft_write_changes(loaded, wanted, &script);
+	int code = 0;
+	if (script.size != 0) {
+		struct program_call call = command_call(namespace, argv, buffer_slice(&script));
+		call.retries = 0;
+		is_done = program_run(&call, &(struct error){}) == 0;
+	}
+	if (!is_done) {
+		buffer_clear(&script);
+		nft_write_whole(wanted, &script);
+		code = command_run(namespace, argv, buffer_slice(&script), nullptr, error);
+	}
+	buffer_finish(&script);
+	nft_table_finish(loaded);
+	*loaded = *wanted;
+	*wanted = (struct nft_table){};
+	if (code != 0)
+		nft_table_finish(loaded);
+	return code;
+}
+
 __attribute__((format(printf, 3, 0))) static int run_ip(int namespace, struct error *error, const char *format,
                                                         va_list args)
 {

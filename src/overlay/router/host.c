@@ -303,26 +303,30 @@ static int load_table(struct kernel *kernel, struct kernel_round *round)
 {
 	const struct network_view *view = &round->view;
 	struct host_side *host = &kernel->host;
-	struct buffer rules = BUFFER_EMPTY;
-	bool lost = host->rules.size != 0 && round->verify && !table_is_intact(kernel);
+	struct nft_table rules = {};
+	struct buffer changes = BUFFER_EMPTY;
 	int code = 0;
 	rules_for_host(view, host->link, &rules);
-	if (lost || !slice_equal(buffer_slice(&rules), buffer_slice(&host->rules))) {
-		buffer_clear(&host->rules);
-		code = command_run(kernel->namespaces.host, PROGRAM_ARGV("nft", "-f", "-"), buffer_slice(&rules), NULL,
-		                   &round->failure);
+	bool differs = !nft_write_changes(&host->rules, &rules, &changes) || changes.size != 0;
+	/* Changes would leave in place what another program has done to the table, and the next listing would hide it. */
+	bool lost = host->rules.name.size != 0 && (round->verify || differs) && !table_is_intact(kernel);
+	if (lost)
+		nft_table_finish(&host->rules);
+	if (lost || differs) {
+		code = command_load_table(kernel->namespaces.host, &host->rules, &rules, &round->failure);
 		/* Without a listing, every verification would take the table for lost. */
 		if (code == 0)
 			code = list_table(kernel, &host->listing, &round->failure);
-		if (code == 0)
-			buffer_append_slice(&host->rules, buffer_slice(&rules));
+		if (code != 0)
+			nft_table_finish(&host->rules);
 		if (lost)
 			host_forget_flows(kernel, view);
 		else
 			forget_flows(kernel, view, &kernel->applied, &kernel->stale_flows);
 		forget_flows(kernel, &kernel->applied, view, &kernel->stale_flows);
 	}
-	buffer_finish(&rules);
+	buffer_finish(&changes);
+	nft_table_finish(&rules);
 	return code;
 }
 
@@ -351,7 +355,7 @@ int host_remove(struct kernel *kernel, struct error *error)
 	adjust_forward_chains(kernel, false, &failure);
 	forget_flows(kernel, &kernel->applied, &(const struct network_view){0},
 	             &(struct error){0}); /* they also expire */
-	buffer_finish(&kernel->host.rules);
+	nft_table_finish(&kernel->host.rules);
 	buffer_finish(&kernel->host.listing);
 	return failure.code == 0 ? 0 : error_set(error, failure.code, "cannot clean up the host: %s", failure.text);
 }

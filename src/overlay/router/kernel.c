@@ -61,24 +61,16 @@ int kernel_finish(struct kernel *kernel, struct error *error)
 	int code = tunnel_remove(kernel, error);
 	int other = host_remove(kernel, error);
 	network_view_finish(&kernel->applied);
-	buffer_finish(&kernel->rules);
+	nft_table_finish(&kernel->rules);
 	table_finish(&kernel->changed);
 	return other != 0 ? other : code;
 }
 
 static int load_rules(struct kernel *kernel, const struct network_view *view, struct error *error)
 {
-	struct buffer rules = BUFFER_EMPTY;
-	int code = 0;
+	struct nft_table rules = {};
 	rules_for_router(view, kernel->tunnel.name, &rules);
-	if (!slice_equal(buffer_slice(&rules), buffer_slice(&kernel->rules)))
-		code = command_run(kernel->namespaces.router, PROGRAM_ARGV("nft", "-f", "-"), buffer_slice(&rules),
-		                   NULL, error);
-	buffer_clear(&kernel->rules); /* a failed call may have loaded them all the same */
-	if (code == 0)
-		buffer_append_slice(&kernel->rules, buffer_slice(&rules));
-	buffer_finish(&rules);
-	return code;
+	return command_load_table(kernel->namespaces.router, &kernel->rules, &rules, error);
 }
 
 /* The neighbours are permanent, because the kernel's limit of 1,024 others is for all namespaces together. Nothing

@@ -57,17 +57,17 @@ struct host_side {
 	char link[IFNAMSIZ];
 	uint32_t address; /* of the link's two ends; 0: there is no link */
 	uint32_t router;
-	uint32_t mtu;          /* of the router's default route */
-	bool routes_range;     /* the host has a route to the tasks, for the ingress */
-	bool forwards;         /* the chains of iptables have been adjusted */
-	struct buffer rules;   /* as they were loaded */
-	struct buffer listing; /* and as nft printed them then */
+	uint32_t mtu;           /* of the router's default route */
+	bool routes_range;      /* the host has a route to the tasks, for the ingress */
+	bool forwards;          /* the chains of iptables have been adjusted */
+	struct nft_table rules; /* as they were loaded */
+	struct buffer listing;  /* and as nft printed them then */
 };
 
 struct kernel {
 	struct namespaces namespaces;
 	struct network_view applied;
-	struct buffer rules;
+	struct nft_table rules;
 	struct host_side host;
 	struct tunnel tunnel;
 	uint32_t mtu;             /* of the tasks */
@@ -124,6 +124,8 @@ struct program_call command_call(int namespace, const char *const *argv, struct 
 const char *command_latest(void);
 /* Runs such a call, which must be idempotent. `output` may be NULL. */
 int command_run(int namespace, const char *const *argv, struct slice input, struct buffer *output, struct error *error);
+/* Makes the kernel have the table `wanted`, which then replaces `loaded`. After a failure, `loaded` is empty. */
+int command_load_table(int namespace, struct nft_table *loaded, struct nft_table *wanted, struct error *error);
 /* Gives these idempotent commands to `ip`, one on each line. */
 int command_ip(int namespace, struct error *error, const char *format, ...) __attribute__((format(printf, 3, 4)));
 /* Gives `ip` one command that makes `link` appear in the namespace or disappear from it, unless that has happened. */

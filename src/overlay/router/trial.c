@@ -26,10 +26,15 @@ static const char sample_map[] = "range 10.213.0.0/16\nself 10.213.0.1 10.213.0.
 static void write_sample(struct buffer *out)
 {
 	struct network_view view = {0};
+	struct nft_table table = {};
 	network_map_parse(slice_of(sample_map), &view.map, NULL);
 	table_put(&view.attached, 1, 1);
-	rules_for_router(&view, "cdw00000000", out);
-	rules_for_host(&view, LINK_PREFIX "00000000", out);
+	rules_for_router(&view, "cdw00000000", &table);
+	nft_write_whole(&table, out);
+	nft_table_finish(&table);
+	rules_for_host(&view, LINK_PREFIX "00000000", &table);
+	nft_write_whole(&table, out);
+	nft_table_finish(&table);
 	rules_for_task(NAME_PREFIX "task", out);
 	network_view_finish(&view);
 }

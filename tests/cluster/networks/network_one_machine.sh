@@ -28,6 +28,20 @@ until_true "a job outside the network runs" has_tasks plain 1
 service client "network = \"shop\" nodes = [\"a\"] $quick templates = {\"plain\": \"plain.in\"} $(runs serve 80)"
 until_true "the tasks run" eval 'has_tasks web 2 healthy && has_tasks client 1 && status_is a network_peers_reached 1'
 web=$(tasks_of web 'task = 0') client=$(tasks_of client)
+# The kernel numbers the tables of a namespace, so one that is replaced gets another handle.
+tables() { { nft -a list ruleset && nsenter --net="$(router_namespace)" nft -a list ruleset; } | grep '^table'; }
+router_namespace() {
+	local file
+	for file in "/proc/$(router_of a)/fd/"*; do
+		[[ $(readlink "$file") != net:* ]] || ! nsenter --net="$file" ip link show host >/dev/null 2>&1 || echo "$file"
+	done
+}
+before=$(tables)
+has "the router has a table" "$before" "table ip clusterd {"
+job_file other 'job other { network = "other" nodes = ["a"] ports = {p: {to: 80}} exec = ["true"] }'
+of a job run other.flow --wait >/dev/null 2>&1 || fail "a task of another network fails"
+until_true "that task is detached" status_is a network_tasks 2
+same "no table is replaced when a task starts and ends" "$(tables)" "$before"
 
 same "a task of an image reaches one on the other node by its name" "$(within "$web" 'wget -qO- web-1/name')" web-1
 same "its host name is its address" "$(within "$web" 'hostname -i')" "$(task_address "$web")"

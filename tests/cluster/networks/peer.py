@@ -10,13 +10,17 @@
     hold HOST PORT            echoes a line every 50 ms over one connection, and counts them in the file `echoes`
     idle HOST PORT            opens a connection, prints the answer, and then waits without sending until it ends
     load HOST PORT            sends requests until the file `enough` exists, and prints "FAILED of SENT"
+    sink PORT                 accepts connections, and waits for the end of each
+    knock HOST PORT LEAST     connects at least LEAST times and until the file `enough` exists; prints "FAILED of TRIED"
     ping HOST
     resolve NAME
     bind PORT
 """
 
+import contextlib
 import os
 import socket
+import struct
 import sys
 import threading
 import time
@@ -169,6 +173,25 @@ def resolve(name: str) -> None:
 def bind(port: str) -> None:
     socket.create_server(("0.0.0.0", int(port))).close()
     print("bound")
+
+
+def sink(port: str) -> None:
+    listener = socket.create_server(("", int(port)), backlog=4096)
+    while True:
+        with listener.accept()[0] as connection, contextlib.suppress(OSError):
+            connection.recv(1)
+
+
+def knock(host: str, port: str, least: str) -> None:
+    failed = tried = 0
+    while tried < int(least) or not os.path.exists("enough"):
+        with socket.socket() as client:
+            client.settimeout(8)
+            client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))  # It leaves no TIME_WAIT.
+            failed += client.connect_ex((host, int(port))) != 0
+        tried += 1
+        time.sleep(0.0005)
+    print(failed, "of", tried)
 
 
 if __name__ == "__main__":

@@ -35,17 +35,25 @@ static void has_map(const char *map)
 		table_put(&view.attached, view.map.tasks[i].id, 1);
 }
 
+static void append_rules(typeof(rules_for_router) *fill, const char *interface)
+{
+	struct nft_table table = {};
+	fill(&view, interface, &table);
+	nft_write_whole(&table, &text);
+	nft_table_finish(&table);
+}
+
 static const char *router_rules(void)
 {
 	buffer_clear(&text);
-	rules_for_router(&view, "wg", &text);
+	append_rules(rules_for_router, "wg");
 	return buffer_string(&text);
 }
 
 static const char *host_rules(void)
 {
 	buffer_clear(&text);
-	rules_for_host(&view, "link", &text);
+	append_rules(rules_for_host, "link");
 	return buffer_string(&text);
 }
 
@@ -55,11 +63,11 @@ static void assert_has(const char *script, const char *part)
 		fail_msg("%s\nlacks: %s", script, part);
 }
 
-static void assert_backends(const char *elements)
-{
-	const char *script = router_rules();
-	assert_has(strstr(script, "map clusterd_backends"), elements);
-}
+#define SHOP "clusterd_network_73686f70"
+#define BACK "clusterd_network_6261636b"
+#define FRONT "clusterd_network_66726f6e74"
+#define assert_backends(rules) \
+	assert_has(router_rules(), "chain clusterd_service_0a090064 { ip saddr != @" SHOP " return; " rules " }")
 
 static void addresses_and_ranges_are_strict(void **state)
 {
@@ -94,12 +102,11 @@ static void service_leads_to_its_best_tasks(void **state)
 {
 	(void)state;
 	has_map(WEB "task 1 10.9.0.1" HERE "0 3\ntask 2 10.9.0.2" THERE "1 2\ntask 3 10.9.0.3" THERE "2 3\n");
-	assert_backends("{ 0 : 10.9.0.1, 1 : 10.9.0.3, }");
-	assert_has(text.data, "ip saddr @clusterd_network0 meta mark set numgen random mod 2 offset 0");
+	assert_backends("numgen random mod 2 0 dnat to 10.9.0.1; dnat to 10.9.0.3;");
 	has_map(WEB "task 1 10.9.0.1" HERE "0 1\ntask 2 10.9.0.2" THERE "1 2\n");
-	assert_backends("{ 0 : 10.9.0.2, }");
+	assert_backends("dnat to 10.9.0.2;");
 	has_map(WEB "task 1 10.9.0.1" HERE "0 1\ntask 2 10.9.0.2" THERE "1 0\n");
-	assert_backends("{ 0 : 10.9.0.1, }");
+	assert_backends("dnat to 10.9.0.1;");
 	has_map(WEB "task 2 10.9.0.2" THERE "1 0\n");
 	assert_null(strstr(router_rules(), "10.9.0.100"));
 }
@@ -109,11 +116,11 @@ static void node_uses_what_it_knows_without_the_leader(void **state)
 	(void)state;
 	has_map(WEB "task 1 10.9.0.1" HERE "0 3\ntask 2 10.9.0.2" THERE "1 3\n");
 	table_put(&view.silent, IPV4(10, 9, 0, 211), 1);
-	assert_backends("{ 0 : 10.9.0.1, }");
+	assert_backends("dnat to 10.9.0.1;");
 	table_remove(&view.attached, 1);
-	assert_backends("{ 0 : 10.9.0.2, }");
+	assert_backends("dnat to 10.9.0.2;");
 	has_map(WEB "task 1 10.9.0.1" HERE "0 0\n");
-	assert_backends("{ 0 : 10.9.0.1, }");
+	assert_backends("dnat to 10.9.0.1;");
 }
 
 static void task_accepts_only_members_of_its_networks(void **state)
@@ -126,13 +133,13 @@ static void task_accepts_only_members_of_its_networks(void **state)
 	const char *script = router_rules();
 	assert_has(script, "elements = { 10.9.0.1, 10.9.0.2, }");
 	assert_has(script, "elements = { 10.9.0.3, 10.9.0.2, }");
-	assert_has(script, "{ 10.9.0.1 : goto clusterd_guard0, 10.9.0.2 : goto clusterd_guard5, 10.9.0.3 : goto "
-	                   "clusterd_guard1, }");
-	assert_has(script, "chain clusterd_guard1 { ip saddr @clusterd_network1 accept; goto clusterd_refuse; }");
+	assert_has(script, "{ 10.9.0.1 : goto " BACK
+	                   "_guard, 10.9.0.2 : goto clusterd_guard_0a090002, 10.9.0.3 : goto " FRONT "_guard, }");
+	assert_has(script, "chain " FRONT "_guard { ip saddr @" FRONT " accept; goto clusterd_refuse; }");
 	assert_has(script, "iifname $clusterd_tunnel oifname $clusterd_tunnel goto clusterd_refuse");
-	assert_has(script, "chain clusterd_guard0 { ip saddr @clusterd_network0 accept; goto clusterd_refuse; }");
-	assert_has(script, "chain clusterd_guard5 { ip saddr @clusterd_network0 accept; ip saddr @clusterd_network1 "
-	                   "accept; goto clusterd_refuse; }");
+	assert_has(script, "chain " BACK "_guard { ip saddr @" BACK " accept; goto clusterd_refuse; }");
+	assert_has(script, "chain clusterd_guard_0a090002 { ip saddr @" BACK " accept; ip saddr @" FRONT
+	                   " accept; goto clusterd_refuse; }");
 	assert_has(script, "set clusterd_remote_tasks { type ipv4_addr; elements = { 10.9.0.3, }");
 }
 
@@ -186,8 +193,8 @@ static void no_name_can_become_a_reserved_word(void **state)
 	(void)state;
 	size_t names = 0;
 	has_map("endpoint 9189 127.0.0.1\n" PORTS "task 2 10.9.0.2" THERE "1 3\n");
-	rules_for_router(&view, "wg", &text);
-	rules_for_host(&view, "clusterd_link", &text);
+	append_rules(rules_for_router, "wg");
+	append_rules(rules_for_host, "clusterd_link");
 	rules_for_task(RULES_TABLE, &text);
 	buffer_string(&text);
 	const char *before = "";
@@ -219,10 +226,10 @@ static void a_standby_gets_no_connection_of_its_service(void **state)
 {
 	(void)state;
 	has_map(WEB "task 1 10.9.0.1" HERE "0 3\nstandby\ntask 2 10.9.0.2" THERE "1 1\n");
-	assert_has(router_rules(), "clusterd_backends { type mark : ipv4_addr; elements = { 0 : 10.9.0.2, }");
+	assert_backends("dnat to 10.9.0.2;");
 	assert_has(router_rules(), "clusterd_standby_tasks { type ipv4_addr; elements = { 10.9.0.1, }");
 	has_map(WEB "task 1 10.9.0.1" HERE "0 3\nstandby\n");
-	assert_has(router_rules(), "clusterd_backends { type mark : ipv4_addr; }");
+	assert_null(strstr(router_rules(), "clusterd_service_"));
 }
 
 static void only_a_node_of_the_ingress_lets_its_group_in(void **state)
@@ -238,9 +245,44 @@ static void only_a_node_of_the_ingress_lets_its_group_in(void **state)
 	assert_has(host_rules(), "skgid 65530");
 }
 
+/* Returns the script without its variables, or NULL if the table must be replaced. */
+static const char *changes(const char *before, const char *after)
+{
+	struct nft_table tables[2] = {};
+	for (size_t i = 0; i < 2; i++) {
+		has_map(i == 0 ? before : after);
+		rules_for_router(&view, "wg", &tables[i]);
+	}
+	buffer_clear(&text);
+	bool is_possible = nft_write_changes(&tables[0], &tables[1], &text);
+	size_t skipped = text.size != 0 ? tables[1].variables.size : 0;
+	nft_table_finish(&tables[0]);
+	nft_table_finish(&tables[1]);
+	return is_possible ? buffer_string(&text) + skipped : nullptr;
+}
+
+#define TASK(number) "task " #number " 10.9.0." #number THERE "0 3\n"
+
+static void a_change_touches_only_what_has_changed(void **)
+{
+	static const char one[] = WEB TASK(1);
+	static const char both[] = HEAD "service back 10.9.0.101 db\n" TASK(2) "service shop 10.9.0.100 web\n" TASK(1);
+	assert_string_equal(changes(one, one), "");
+	assert_has(changes(one, both), "add element ip clusterd clusterd_guards { 10.9.0.2 : goto " BACK "_guard, }\n");
+	assert_true(strstr(text.data, SHOP) == nullptr && strstr(text.data, "delete") == nullptr);
+	assert_has(changes(both, one), "delete set ip clusterd " BACK "\n");
+	assert_true(strstr(text.data, SHOP) == nullptr && strstr(text.data, "10.9.0.1,") == nullptr);
+	assert_string_equal(changes(one, WEB TASK(1) "upstream 10.9.0.1" THERE "20000 80\n"),
+	                    "add element ip clusterd clusterd_upstream_ports { 10.9.0.1 . 20000 : 10.9.0.1 . 80, }\n"
+	                    "add element ip clusterd clusterd_upstreams { 10.9.0.1 . 80, }\n");
+	assert_has(changes(one, WEB TASK(1) TASK(2)), "flush chain ip clusterd clusterd_service_0a090064\n");
+	assert_null(changes(one, WEB TASK(1) "self 10.9.0.202 10.9.0.203\n"));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_teardown(a_change_touches_only_what_has_changed, teardown),
 		cmocka_unit_test_teardown(a_standby_gets_no_connection_of_its_service, teardown),
 		cmocka_unit_test_teardown(only_a_node_of_the_ingress_lets_its_group_in, teardown),
 		cmocka_unit_test_teardown(addresses_and_ranges_are_strict, teardown),

@@ -1,0 +1,1 @@
+clusterd_cluster_test(network_churn 900)
