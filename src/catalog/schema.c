@@ -39,6 +39,7 @@
 #include "catalog/schema11/workload.h"
 #include "catalog/schema12/people.h"
 #include "catalog/schema13/host_paths.h"
+#include "catalog/schema13/logins.h"
 #include "catalog/schema13/namespaces.h"
 #include "catalog/schema13/policy.h"
 #include "catalog/schema13/programs.h"
@@ -547,6 +548,7 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	SCHEMA_13_NAMESPACES
 	SCHEMA_13_POLICY
 	SCHEMA_13_HOST_PATHS
+	SCHEMA_13_LOGINS
 	SCHEMA_13_UNPUBLISHED
 	SCHEMA_13_RETENTION
 	SCHEMA_13_STEP_WARNINGS

@@ -47,6 +47,7 @@
 	HASHED("session", "id", "Sessions of clients") \
 	HASHED("idempotency_key", "id", "Keys that deduplicate requests") \
 	HASHED("token", "name", "Named tokens") \
+	HASHED("ended_login", "identity, expires_ms", "Logins of browsers that have logged out") \
 	HASHED("audit", "id", "Administrative changes and their authors", "audit_log") \
 	HASHED("link_revocation", "target", "Revoked links") \
 	HASHED("file_owner", "hash, name, instance", "Workflows and steps that were given a file") \

@@ -18,7 +18,6 @@
 #define CODES_MAX 16 /* a new code replaces the oldest */
 #define CODE_BYTES 16
 #define CODE_MS 60000
-#define LOGIN_MS (12 * 3600 * 1000LL)
 
 struct login_code {
 	char text[2 * CODE_BYTES + 32]; /* random digits, a hyphen and the node's id */
@@ -112,6 +111,11 @@ bool auth_check_origin(struct exchange *exchange)
 
 /* --- tokens ------------------------------------------------------------------------------------------------------- */
 
+static bool is_current(struct http *http, const unsigned char identity[TOKEN_IDENTITY_SIZE], msec login_expires)
+{
+	return login_expires > loop_wall(http->loop) && !node_login_has_ended(http->node, identity, login_expires);
+}
+
 static const struct credential *find_login(struct http *http, const char *shown, msec *expires)
 {
 	unsigned char identity[TOKEN_IDENTITY_SIZE];
@@ -121,7 +125,7 @@ static const struct credential *find_login(struct http *http, const char *shown,
 	if (credential == NULL)
 		return NULL;
 	*expires = login_token_verify(&credential->key, shown);
-	return *expires > loop_wall(http->loop) ? credential : NULL;
+	return is_current(http, identity, *expires) ? credential : NULL;
 }
 
 /* Deriving an identity costs as much as a small request, so the last valid token is remembered. */
@@ -240,7 +244,7 @@ bool auth_check_still_valid(struct exchange *exchange)
 	if (exchange->link_claims != NULL)
 		return link_check_expiry(exchange);
 	bool valid = exchange->authenticated && node_credential(http->node, exchange->identity) != NULL &&
-	             (exchange->login_expires == 0 || exchange->login_expires > loop_wall(http->loop));
+	             (exchange->login_expires == 0 || is_current(http, exchange->identity, exchange->login_expires));
 	if (!valid)
 		reply_unauthorized(exchange, "the token has expired or has been revoked");
 	return valid;
@@ -318,15 +322,25 @@ static void log_in(struct exchange *exchange)
 		reply_unauthorized(exchange, "the login code is unknown, used or expired; run `clusterctl ui` again");
 		return;
 	}
+	/* The token's own expiry tells it from other logins, even if the credential ends earlier. */
+	login_token_make(&credential->key, expires, token);
 	if (credential->expires != 0)
 		expires = msec_earlier(expires, credential->expires);
-	login_token_make(&credential->key, expires, token);
 	json_begin_object(&exchange->json, NULL);
 	json_write_string(&exchange->json, "token", token);
 	json_write_string(&exchange->json, "role", token_role_name(credential->role));
 	json_write_int(&exchange->json, "expires_ms", expires);
 	json_end_object(&exchange->json);
 	reply_json(exchange);
+}
+
+/* The response comes after the login has ended, so from here on the exchange rests on its credential alone. */
+static void log_out(struct exchange *exchange)
+{
+	Clusterd__Wire__LogOut *body = native_bind(exchange);
+	body->expires_ms = (uint64_t)exchange->login_expires;
+	exchange->login_expires = 0;
+	native_send(&exchange->native, SLICE(""), reply_payload);
 }
 
 /* clang-format off */
@@ -336,6 +350,8 @@ const struct route login_routes[] = {
 	{"POST", "/v1/login", "logIn", "Exchange a login code for a token that lasts 12 hours", log_in,
 	 .parameters = PARAMETERS(MEMBER("code", AS_TEXT, "The login code", .required = true)),
 	 .response = "{token:string,role:" ROLE_SHAPE ",expires_ms:integer}", .is_public = true},
+	{"POST", "/v1/logout", "logOut", "End the login whose token this request has, on all nodes", log_out,
+	 .request = BODY(LOG_OUT), .response = "{unconfirmed:[string]}"},
 	{.method = NULL},
 };
 /* clang-format on */

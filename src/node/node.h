@@ -380,6 +380,8 @@ const struct credential *node_credential(struct node *node, const unsigned char 
 const struct credential *node_credential_of_token(struct node *node, struct slice token);
 struct pool_user node_pool_user(struct node *node, const struct credential *credential);
 const struct credential *node_cluster_credential(struct node *node); /* that of DIR/token */
+/* Whether the browser with this login of the credential has logged out. */
+bool node_login_has_ended(const struct node *node, const unsigned char identity[TOKEN_IDENTITY_SIZE], msec expires);
 /* An agent that has just started does not know the named tokens yet. An unknown token should be told to try again. */
 bool node_credentials_pending(const struct node *node);
 /* The client has proved that it has the key of this identity. Call it before the connection's first frame: a connection without it

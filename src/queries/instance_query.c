@@ -18,7 +18,7 @@ static const size_t texts[] = {
 	offsetof(struct instance_filter, state),        offsetof(struct instance_filter, labels),
 	offsetof(struct instance_filter, error),        offsetof(struct instance_filter, waiting),
 	offsetof(struct instance_filter, waiting_ids),  offsetof(struct instance_filter, build),
-	offsetof(struct instance_filter, key_contains),
+	offsetof(struct instance_filter, key_contains), offsetof(struct instance_filter, error_group),
 };
 
 #define TEXT_COUNT (sizeof texts / sizeof texts[0])
@@ -273,6 +273,22 @@ static void add_waiting(struct instance_query *query, const struct instance_filt
 		              n, n);
 }
 
+#define ERROR_LINE "substr(error, 1, min(200, instr(error || char(10), char(10)) - 1))"
+
+/* Errors that differ only in their numbers, such as the id of an order, belong together. Their group has a * for each
+ * number, and so can be used as a filter. */
+static void write_error_pattern(struct buffer *sql)
+{
+	enum { DIGITS = 10, HALVINGS = 8 };
+	for (int i = 0; i < DIGITS + HALVINGS; i++)
+		buffer_append_string(sql, "replace(");
+	buffer_append_string(sql, ERROR_LINE);
+	for (int digit = 0; digit < DIGITS; digit++)
+		buffer_format(sql, ", '%d', '*')", digit);
+	for (int i = 0; i < HALVINGS; i++)
+		buffer_append_string(sql, ", '**', '*')");
+}
+
 /* In the order of `texts`. */
 static void add_texts(struct instance_query *query, const struct instance_filter *filter)
 {
@@ -313,6 +329,12 @@ static void add_texts(struct instance_query *query, const struct instance_filter
 		              " AND id IN (SELECT id FROM pi_instance WHERE key >= ''"
 		              " AND instr(lower(key), lower(?%zu)))",
 		              add_parameter(query, filter->key_contains));
+	if (filter->error_group != NULL) {
+		buffer_format(&query->text, " AND ?%zu IN (" ERROR_LINE ", ",
+		              add_parameter(query, filter->error_group));
+		write_error_pattern(&query->text);
+		buffer_append_char(&query->text, ')');
+	}
 }
 
 static void add_action_conditions(struct buffer *sql, unsigned only)
@@ -370,22 +392,7 @@ static void add_numbers(struct buffer *sql, const struct instance_filter *filter
 
 /* --- statements --- */
 
-#define ERROR_LINE "substr(error, 1, min(200, instr(error || char(10), char(10)) - 1))"
 #define GROUP_COUNTS " AS value, count(*) AS count, sum(count(*)) OVER () AS total"
-
-/* Errors that differ only in their numbers, such as the id of an order, belong together. Their group has a * for each
- * number, and so can be used as a filter. */
-static void write_error_pattern(struct buffer *sql)
-{
-	enum { DIGITS = 10, HALVINGS = 8 };
-	for (int i = 0; i < DIGITS + HALVINGS; i++)
-		buffer_append_string(sql, "replace(");
-	buffer_append_string(sql, ERROR_LINE);
-	for (int digit = 0; digit < DIGITS; digit++)
-		buffer_format(sql, ", '%d', '*')", digit);
-	for (int i = 0; i < HALVINGS; i++)
-		buffer_append_string(sql, ", '**', '*')");
-}
 
 static void write_columns(struct buffer *sql, enum instance_form form, const char *columns)
 {

@@ -64,6 +64,7 @@ struct instance_filter {
 	const char *phase;
 	const char *labels;      /* a JSON object; an instance must have all of them */
 	const char *error;       /* a part of the error, in which * stands for any text */
+	const char *error_group; /* the value of a group of COUNT_BY_ERROR */
 	const char *waiting;     /* a reason */
 	const char *waiting_ids; /* the leader's answer to FindWaiting, if instance_filter_asks_leader */
 	const char *build;       /* JOB@NUMBER */
@@ -80,7 +81,7 @@ struct instance_filter {
 struct instance_query {
 	struct buffer text;
 	const char *sql;
-	const char *parameters[13]; /* borrowed from the filter */
+	const char *parameters[14]; /* borrowed from the filter */
 	size_t parameter_count;
 };
 

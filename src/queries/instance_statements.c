@@ -3,7 +3,8 @@
 
 #include "queries/usage.h"
 
-static const char *const list_columns[] = {"id", SQL_LIST_COLUMNS, SQL_LABELED_TABLE_COLUMNS, SQL_KEPT_COLUMNS};
+static const char *const list_columns[] = {"id", SQL_LIST_COLUMNS, SQL_LABELED_TABLE_COLUMNS, SQL_KEPT_COLUMNS,
+                                           SQL_ID_AND_IS_FUNCTION};
 
 /* NOLINTBEGIN(bugprone-suspicious-missing-comma): the statements are concatenated on purpose */
 static const char *const statements[] = {

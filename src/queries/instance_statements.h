@@ -17,6 +17,9 @@
 	"datetime(started_ms / 1000, 'unixepoch') AS started, finished_ms - started_ms AS ms, coalesce(result, error) AS outcome"
 #define SQL_MACHINE_VERSION "SELECT value FROM meta WHERE key = 'machine_version'"
 #define SQL_LABELED_COLUMNS SQL_LIST_COLUMNS ", " INSTANCE_OPTION_COLUMNS
+#define SQL_ID_AND_IS_FUNCTION                                                                        \
+	"id, EXISTS (SELECT 1 FROM process AS p WHERE p.name = pi_instance.process"                   \
+	" AND p.version = pi_instance.version AND p.source GLOB '# Declared by a worker' || char(10) || '*')"
 #define SQL_KEPT_COLUMNS SQL_LABELED_COLUMNS ", " INSTANCE_NEWER_COLUMN("keep_id") " AS keep_id"
 #define SQL_LABELED_TABLE_COLUMNS SQL_LIST_TABLE_COLUMNS ", " INSTANCE_LABELS("group_concat(name || '=' || value, ' ')") " AS labels"
 

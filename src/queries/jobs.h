@@ -77,13 +77,14 @@
 	"  (SELECT value || iif(value GLOB '*[0-9]', 'ms', '') FROM setting WHERE name = 'retention'), '' WHERE ?4 = '0'" \
 	" UNION ALL SELECT a.id, a.node, a.task, a.finished_ms IS NULL," \
 	"  a.started_ms IS NOT NULL OR coalesce(a.exit_code >= 0 OR a.exit_signal > 0, 0)," \
-	"  coalesce(a.started_ms, a.placed_ms), f.label, j.name, n.name" \
+	"  coalesce(a.started_ms, a.placed_ms), coalesce(j.job_label, f.label), j.name, n.name" \
 	" FROM family AS f CROSS JOIN allocation AS a ON a.job = f.id CROSS JOIN job AS j ON j.id = f.id" \
 	" LEFT JOIN node AS n ON n.id = a.node AND (n.state = 'alive' OR NOT EXISTS" \
 	"  (SELECT 1 FROM node AS successor WHERE successor.name = n.name AND successor.state = 'alive'))" \
 	" WHERE a.id > CAST(?4 AS INTEGER) AND a.placed_ms <= CAST(?7 AS INTEGER) AND (a.finished_ms IS NULL" \
 	"  OR a.id > CAST(?5 AS INTEGER) AND (a.finished_ms >= CAST(?6 AS INTEGER) OR a.state = 'lost' AND n.id IS NOT NULL)" \
-	"  AND (?3 = '' OR a.id IN (SELECT max(id) FROM allocation WHERE job IN newest GROUP BY job, task)))" \
+	"  AND (?3 = '' OR ?3 = 'attempts' AND a.job IN newest" \
+	"   OR a.id IN (SELECT max(id) FROM allocation WHERE job IN newest GROUP BY job, task)))" \
 	" ORDER BY 1"
 
 /* Allocations, as `a`, with the names of their job and node. */

@@ -215,9 +215,8 @@ static void ask_catalog(struct log_merge *merge, Clusterd__Wire__Request *reques
 	                           query->until != 0 ? query->until + SKEW_MS : INT64_MAX};
 	merge->parameters[0] = (char *)(uintptr_t)buffer_string(&merge->names);
 	merge->parameters[1] = (char *)(uintptr_t)(query->project != NULL ? query->project : "");
-	merge->parameters[2] = (char *)(uintptr_t)(!merge->listed && (query->has_tail || query->by_task != NULL)
-	                                                   ? "newest"
-	                                                   : "");
+	bool only_newest = !merge->listed && (query->has_tail || query->by_task != NULL);
+	merge->parameters[2] = (char *)(uintptr_t)(!only_newest ? "" : query->all_attempts ? "attempts" : "newest");
 	for (int i = 0; i < 4; i++)
 		snprintf(merge->parameters[3 + i] = merge->numbers[i], sizeof merge->numbers[i], "%" PRId64,
 		         numbers[i]);

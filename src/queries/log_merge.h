@@ -27,6 +27,7 @@ struct log_query {
 	bool follow;   /* until the jobs have ended, or `until` has passed */
 	bool has_tail; /* only the last `tail` lines of each stream of each task's newest attempt */
 	uint64_t tail;
+	bool all_attempts; /* The tail also has the earlier attempts of those tasks. */
 	/* For `job logs --all`: only this stream, "stdout" or "stderr", of the newest attempts, one task after the other. */
 	const char *by_task;
 };

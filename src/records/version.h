@@ -216,6 +216,7 @@ enum {
 	FEATURE_DEFAULT_ISOLATION = 12, /* A unit records its registrar, and there are `trusted` and `access`. */
 	FEATURE_NAMESPACES = 12,        /* Names can have the prefix of a namespace, and projects own their volumes. */
 	FEATURE_SCRIPTS = 12,           /* There are `script` and computed resources, and steps have safer defaults. */
+	FEATURE_ENDED_LOGINS = 12,      /* The table ended_login has the browsers that have logged out. */
 	FEATURE_SHARED_PATHS = 12,      /* The type Path exists, and host paths and URLs in a command prevent reuse. */
 	FEATURE_RELEASED_KEYS = 12,     /* A release of files keeps the keys of the calls. */
 	FEATURE_REUSED_WARNINGS = 12,   /* A result keeps the warnings of its step, and a hit repeats them. */

@@ -116,6 +116,8 @@
 	  .form = ANSWER_TOKENS, .audit = {"token create", "name"}) \
 	X(REVOKE_TOKEN, WRITE, LEADER, ADMIN, never, request_revoke_token, \
 	  .form = ANSWER_TOKENS, .frees_space = true, .audit = {"token revoke", "name"}) \
+	X(LOG_OUT, WRITE, LEADER, VIEW, never, request_log_out, .form = ANSWER_TOKENS, .frees_space = true, \
+	  .in_namespace = true) \
 	X(LIST_TOKENS, READ, CONSISTENT, READ, never, request_list_tokens, ) \
 	X(RECORD_AUDIT, CONTROL, LEADER, NODE, never, request_record_audit, ) \
 	/* Links */ \

@@ -45,7 +45,7 @@ def intended_roles(route: str) -> set[str]:
         return {"work", "write", "admin"}
     if re.fullmatch(ADMINISTRATIVE, route) or re.fullmatch(r"DELETE /v1/volumes/.*|GET /v1/volumes/.*/archive", route):
         return {"admin"}
-    if route.startswith("GET ") or route in ("POST /v1/sql", "POST /v1/login/codes", "POST /v1/finished/{kind}"):
+    if route.startswith("GET ") or re.fullmatch(r"POST /v1/(sql|login/codes|logout|finished/{kind})", route):
         return {"read", "write", "admin"}
     return {"write", "admin"}
 

@@ -139,6 +139,9 @@ class Api(NodeTest):
         self.node.ok("GET", "/v1/status", None, {"Authorization": f"Bearer {token}"})
         self.refused(403, "forbidden", "POST", "/v1/login/codes", None, {"Authorization": f"Bearer {token}"})
         self.refused(401, "unauthorized", "GET", "/v1/status", None, {"Authorization": f"Bearer ui.9{token[3:]}"})
+        ended = self.node.ok("POST", "/v1/logout", None, {"Authorization": f"Bearer {token}"})
+        self.assertEqual(ended, {"unconfirmed": []})
+        self.refused(401, "unauthorized", "GET", "/v1/status", None, {"Authorization": f"Bearer {token}"})
 
     def test_tokens(self) -> None:
         token = self.node.post("/v1/tokens", {"name": "ci", "role": "read", "ttl": "1h"}, "ignored")["token"]

@@ -33,6 +33,31 @@ int catalog_tokens_delete_expired(struct catalog *catalog, msec now)
 	return STATEMENT_RUN(catalog, STATEMENT_TOKENS_EXPIRE, sql_number(now));
 }
 
+int catalog_ended_logins(struct catalog *catalog, void (*each)(void *context, struct slice identity, msec expires),
+                         void *context)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_ENDED_LOGINS, &statement);
+	while (statement_next(catalog, statement, &result))
+		each(context, column_bytes(statement, 0), (msec)column_number(statement, 1));
+	return result;
+}
+
+int catalog_login_end(struct catalog *catalog, struct slice identity, msec expires, uint64_t most)
+{
+	uint64_t others;
+	int code = STATEMENT_NUMBER(catalog, STATEMENT_ENDED_LOGINS_COUNT, &others, sql_bytes(identity),
+	                            sql_number(expires));
+	if (code != 0 || others >= most)
+		return code != 0 ? code : 1;
+	return STATEMENT_RUN(catalog, STATEMENT_ENDED_LOGIN_PUT, sql_bytes(identity), sql_number(expires));
+}
+
+int catalog_ended_logins_expire(struct catalog *catalog, msec before)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_ENDED_LOGINS_EXPIRE, sql_number(before > 0 ? before : 0));
+}
+
 int catalog_lease_is_of(struct catalog *catalog, uint64_t lease, struct slice prefix)
 {
 	return lease > INT64_MAX

@@ -1,4 +1,4 @@
-/* The tables `token` and `audit`. Functions return 0 or an ERR_ code, unless they say otherwise. */
+/* The tables `token`, `ended_login` and `audit`. Functions return 0 or an ERR_ code, unless they say otherwise. */
 #ifndef CLUSTERD_CATALOG_ACCESS_H
 #define CLUSTERD_CATALOG_ACCESS_H
 
@@ -26,6 +26,12 @@ int catalog_tokens(struct catalog *catalog, void (*each)(void *context, const st
 int catalog_token_insert(struct catalog *catalog, const struct catalog_token *row);
 int catalog_token_delete(struct catalog *catalog, struct slice name);
 int catalog_tokens_delete_expired(struct catalog *catalog, msec now);
+/* Calls `each` in the order of identity and expiry. */
+int catalog_ended_logins(struct catalog *catalog, void (*each)(void *context, struct slice identity, msec expires),
+                         void *context);
+/* Returns 1 without adding the login if its token already has `most` others. */
+int catalog_login_end(struct catalog *catalog, struct slice identity, msec expires, uint64_t most);
+int catalog_ended_logins_expire(struct catalog *catalog, msec before);
 /* Returns 1 if the lease exists and its owner starts with `prefix`, which is how a token's own leases are marked. */
 int catalog_lease_is_of(struct catalog *catalog, uint64_t lease, struct slice prefix);
 

@@ -42,3 +42,8 @@ int catalog_has_volumes(struct catalog *catalog)
 {
 	return STATEMENT_HAS_ROW(catalog, STATEMENT_HAS_VOLUMES, sql_number(true));
 }
+
+int catalog_verification_error(struct catalog *catalog, struct buffer *out)
+{
+	return STATEMENT_TEXT(catalog, STATEMENT_VERIFICATION_ERROR, out, sql_name(SLICE("failed")));
+}

@@ -101,7 +101,15 @@
 	" CROSS JOIN allocation AS a ON a.job = j.id WHERE r.kind = 'retry_program' AND j.type = 'batch'" \
 	" AND a.finished_ms IS NOT NULL GROUP BY a.node)"
 
+/* The last job that has verified the repository on request, unless a run of the schedule has verified it since. */
+#define BACKUP_VERIFICATION_SQL \
+	"SELECT id, state, error, finished_ms FROM (SELECT * FROM job WHERE name = 'cluster_backup_tool' AND parent IS NULL" \
+	"  AND state IN ('completed', 'failed') AND args ->> 'request' = json_array('verify') ORDER BY id DESC LIMIT 1)" \
+	" WHERE NOT EXISTS (SELECT 1 FROM kv WHERE key = '" BACKUP_KEY_VERIFIED "' AND iif(json_valid(CAST(value AS TEXT))," \
+	"  CAST(value AS TEXT) ->> 'time_ms', 0) > finished_ms)"
+
 #define BACKUP_STATEMENTS(X) \
+	X(STATEMENT_VERIFICATION_ERROR, "SELECT coalesce(error, '') FROM (" BACKUP_VERIFICATION_SQL ") WHERE state = ?1") \
 	X(STATEMENT_SUBMITTED_JOBS, SUBMITTED_JOBS_SQL) \
 	X(STATEMENT_BACKUP_SECRETS, BACKUP_SECRETS_SQL) \
 	X(STATEMENT_HAS_VOLUMES, "SELECT 1 FROM volume WHERE created = ?1 LIMIT 1") \
@@ -112,6 +120,8 @@
 struct catalog;
 
 int catalog_has_volumes(struct catalog *catalog); /* returns 1, 0 or an ERR_ code */
+/* Returns 1 and appends the error if the job of BACKUP_VERIFICATION_SQL has failed. */
+int catalog_verification_error(struct catalog *catalog, struct buffer *out);
 /* Appends the result of BACKUP_VOLUMES_SQL for all volumes. */
 int catalog_backup_volumes(struct catalog *catalog, struct buffer *out);
 int catalog_backup_secrets(struct catalog *catalog, struct buffer *out); /* The same for BACKUP_SECRETS_SQL. */

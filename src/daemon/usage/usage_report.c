@@ -67,7 +67,7 @@ static void write_row(struct json_writer *json, const struct usage_report *repor
 		json_write_uint(json, "version", sampled != NULL ? sampled->version : peak.version);
 	if (is_job && killed != NULL)
 		write_kill(json, "first_kill", killed);
-	if (report->detailed != NULL && strcmp(series->name, report->detailed) == 0)
+	if (report->detailed != NULL && usage_is_of_job(series->name, report->detailed))
 		write_points(json, series, report->step);
 	json_end_object(json);
 }
@@ -82,7 +82,7 @@ void usage_report_write(const struct usage_report *report, const struct usage_se
 		for (const struct usage_series *series = table; series != NULL; series = series->hh.next) {
 			bool is_job = strcmp(series->name, USAGE_MACHINE) != 0;
 			if (is_job == jobs &&
-			    (!is_job || report->job == NULL || strcmp(series->name, report->job) == 0))
+			    (!is_job || report->job == NULL || usage_is_of_job(series->name, report->job)))
 				write_row(&json, report, series);
 		}
 		json_end_array(&json);

@@ -60,6 +60,12 @@ static struct usage_point *find_point(struct usage_series **table, const char *n
 	return &series->points[at];
 }
 
+bool usage_is_of_job(const char *series, const char *job)
+{
+	size_t size = strlen(job);
+	return strncmp(series, job, size) == 0 && (series[size] == '\0' || series[size] == '#');
+}
+
 struct usage_point *usage_table_at(struct usage_series **table, const char *name, msec time)
 {
 	return find_point(table, name, &(struct usage_point){.time = time}, 1);
@@ -115,7 +121,7 @@ static void scan_line(struct scan *scan, char *line, size_t size)
 			return;
 	}
 	const char *name = line + 1;
-	if (scan->job == NULL || strcmp(name, USAGE_MACHINE) == 0 || strcmp(name, scan->job) == 0)
+	if (scan->job == NULL || strcmp(name, USAGE_MACHINE) == 0 || usage_is_of_job(name, scan->job))
 		usage_point_merge(find_point(scan->table, name, &point, scan->step), &point);
 }
 

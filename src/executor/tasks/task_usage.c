@@ -7,10 +7,23 @@
 #include "executor/tasks/allocations_internal.h"
 #include "os/clock.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #define INTERVAL_MS 250
+
+/* All personal jobs of one owner have the same name, so their ids tell them apart. */
+static const char *name_in_reports(const struct task *task, struct arena *arena)
+{
+	struct buffer name = BUFFER_EMPTY;
+	buffer_append_slice(&name, to_slice(task->order->job_name));
+	if (task->order->personal != NULL)
+		buffer_format(&name, "#%" PRIu64, task->order->job);
+	const char *kept = arena_string(arena, buffer_slice(&name));
+	buffer_finish(&name);
+	return kept;
+}
 
 struct task_usage *task_usage_list(const struct allocations *allocations, struct arena *arena, size_t *ret_count)
 {
@@ -20,7 +33,7 @@ struct task_usage *task_usage_list(const struct allocations *allocations, struct
 		if (task->order->job_name.len == 0)
 			continue; /* its file `order` is damaged */
 		all[(*ret_count)++] = (struct task_usage){.id = task->id,
-		                                          .job = arena_string(arena, to_slice(task->order->job_name)),
+		                                          .job = name_in_reports(task, arena),
 		                                          .version = task->order->version,
 		                                          .adopted = task->adopted,
 		                                          .pid = task->supervised != NULL ? task->pid : 0};
@@ -32,10 +45,11 @@ void task_usage_directories(const struct allocations *allocations,
                             void (*each)(void *context, struct slice job, const char *path), void *context)
 {
 	static const char *const parts[] = {"work", TASK_ROOT_CHANGES};
+	struct arena arena = {0};
 	for (const struct task *task = allocations->tasks; task != NULL; task = task->hh.next) {
 		if (task->supervised == NULL || task->order->job_name.len == 0)
 			continue;
-		struct slice job = to_slice(task->order->job_name);
+		struct slice job = slice_of(name_in_reports(task, &arena));
 		for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
 			char *path = mem_format("%s/%s", task->directory, parts[i]);
 			each(context, job, path);
@@ -44,6 +58,7 @@ void task_usage_directories(const struct allocations *allocations,
 		for (uint32_t i = 0; i < task->volume_count; i++)
 			each(context, job, task->volumes[i].path);
 	}
+	arena_finish(&arena);
 }
 
 static int by_supervisor(const void *left, const void *right)

@@ -9,7 +9,7 @@
 
 struct task_usage {
 	uint64_t id;
-	const char *job; /* its name */
+	const char *job; /* its name; that of a personal job is followed by #ID */
 	uint32_t version;
 	bool adopted;         /* an earlier daemon started it */
 	pid_t pid;            /* 0: it does not run */

@@ -18,6 +18,7 @@ bool filter_read(struct exchange *exchange, struct instance_filter *ret_filter)
 		.process = text_or_null(exchange, "process"),
 		.labels = text_or_null(exchange, "labels"),
 		.error = text_or_null(exchange, "error"),
+		.error_group = text_or_null(exchange, "error_group"),
 		.waiting = text_or_null(exchange, "waiting"),
 		.key = text_or_null(exchange, "key"),
 		.key_prefix = text_or_null(exchange, "key_prefix"),

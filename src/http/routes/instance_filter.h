@@ -11,6 +11,7 @@
 	QUERY("process", AS_TEXT, "Only instances of this workflow"), \
 	QUERY("labels", AS_TEXT, "A JSON object of strings: only instances that have all of these labels"), \
 	QUERY("error", AS_TEXT, "Only instances whose error contains this text, in which * stands for any text"), \
+	QUERY("error_group", AS_TEXT, "Only instances of the group with this `value` in a count by error"), \
 	QUERY("waiting", AS_TEXT, "Only instances that wait for this reason, such as no_worker or signal:NAME"), \
 	QUERY("key", AS_TEXT, "Only the instance with this key"), \
 	QUERY("key_prefix", AS_TEXT, "Only instances whose key starts with this text"), \

@@ -14,8 +14,10 @@ static const char status_sql[] =
 	" (SELECT max(id) FROM job WHERE parent = j.id AND finished_ms IS NULL) AS current_run,"
 	" last.id AS last_run, last.state AS last_state, last.error AS last_error, last.finished_ms AS last_ms,"
 	" (SELECT CAST(value ->> 'time_ms' AS INTEGER) FROM state WHERE key = '" BACKUP_KEY_VERIFIED "'"
-	"  AND json_valid(value)) AS verified_ms, (SELECT value FROM state WHERE key = '" BACKUP_KEY_DAMAGE "') AS damage"
-	" FROM (SELECT 1) LEFT JOIN job AS j ON j.finished_ms IS NULL AND j.type = 'periodic' AND j.name = '" BACKUP_JOB "'"
+	"  AND json_valid(value)) AS verified_ms, (SELECT value FROM state WHERE key = '" BACKUP_KEY_DAMAGE "') AS damage,"
+	" failed.id AS failed_verification, failed.error AS verification_error, failed.finished_ms AS verification_failed_ms"
+	" FROM (SELECT 1) LEFT JOIN (" BACKUP_VERIFICATION_SQL ") AS failed ON failed.state = 'failed'"
+	" LEFT JOIN job AS j ON j.finished_ms IS NULL AND j.type = 'periodic' AND j.name = '" BACKUP_JOB "'"
 	" LEFT JOIN job AS last ON last.id = (SELECT max(id) FROM job WHERE parent = j.id AND state IN ('completed', 'failed'))";
 /* clang-format on */
 
@@ -107,7 +109,8 @@ const struct route backup_routes[] = {
 	{"GET", "/v1/backups/status", "getBackupStatus", "Show the schedule, the last run and the last verification", get_status,
 	 .request = BODY(QUERY), .permission = PERMISSION_READ, .parameters = PARAMETERS(CONSISTENCY),
 	 .response = "{job:integer?,next_ms:integer?,paused:integer,current_run:integer?,last_run:integer?,"
-	             "last_state:(completed|failed)?,last_error:string?,last_ms:integer?,verified_ms:integer?,damage:string?}"},
+	             "last_state:(completed|failed)?,last_error:string?,last_ms:integer?,verified_ms:integer?,damage:string?,"
+	             "failed_verification:integer?,verification_error:string?,verification_failed_ms:integer?}"},
 	{"GET", "/v1/backups/volumes", "listBackupMethods", "Show how a backup would save each volume now", list_plans,
 	 .request = BODY(QUERY), .permission = PERMISSION_READ, .parameters = PARAMETERS(CONSISTENCY),
 	 .response = "{items:[{job:string,name:string,task:integer,node:string,method:(stop|command|live|skip|none),"

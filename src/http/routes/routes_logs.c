@@ -60,6 +60,13 @@ static void act(struct exchange *exchange)
 		exchange_defer(exchange, advance);
 }
 
+/* A response that has begun can no longer say this with the status 429 or 503. */
+static bool is_transient(int code)
+{
+	return code == ERR_BUSY || code == ERR_NOT_LEADER || code == ERR_CLOSED || code == ERR_EXPIRED ||
+	       code == ERR_TIMEOUT;
+}
+
 static void write_event(struct buffer *out, const struct log_event *event)
 {
 	struct json_writer json = {.out = out};
@@ -72,6 +79,8 @@ static void write_event(struct buffer *out, const struct log_event *event)
 		json_write_string(&json, "warning", event->error->text);
 	if (event->kind != LOG_EVENT_WARNING)
 		json_write_bool(&json, "complete", event->kind == LOG_EVENT_END && event->complete);
+	if (event->kind == LOG_EVENT_FAILED && is_transient(event->error->code))
+		json_write_bool(&json, "transient", true);
 	json_end_object(&json);
 	buffer_append_char(out, '\n');
 }
@@ -128,6 +137,7 @@ static void get_logs(struct exchange *exchange)
 		.grep = parameter_text(exchange, "grep")[0] != '\0' ? parameter_text(exchange, "grep") : NULL,
 		.ignore_case = parameter_number(exchange, "ignore_case") != 0,
 		.follow = parameter_number(exchange, "follow") != 0,
+		.all_attempts = parameter_number(exchange, "all_attempts") != 0,
 		.has_tail = parameter_find(exchange, "tail") != NULL,
 		.tail = (uint64_t)parameter_number(exchange, "tail")};
 	for (list = list[0] != '\0' ? list : NULL; list != NULL;)
@@ -160,6 +170,7 @@ const struct route log_routes[] = {
 		QUERY("grep", AS_TEXT, "Only lines that contain this text"),
 		QUERY("ignore_case", AS_BOOL, "Ignore the case of ASCII letters in `grep`"),
 		QUERY("tail", AS_NUMBER, "Start with this many lines of each stream of each task's newest attempt"),
+		QUERY("all_attempts", AS_BOOL, "With `tail`: also of the earlier attempts"),
 		QUERY("follow", AS_BOOL, "Send new lines until the jobs have ended"), CONSISTENCY)},
 	{.method = NULL},
 };

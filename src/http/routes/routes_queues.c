@@ -72,6 +72,11 @@ static void list_workload(struct exchange *exchange)
 		reply_invalid(exchange, "state must be running or waiting");
 		return;
 	}
+	if (strcmp(parameter_text(exchange, "consistency"), "local") == 0) { /* Only the leader has explanations. */
+		native_prepare(exchange, &exchange->native, BODY(QUERY));
+		query_workload(exchange, NULL, SLICE("{}"));
+		return;
+	}
 	native_prepare(exchange, &exchange->native, BODY(EXPLAIN_WORKLOAD));
 	native_send(&exchange->native, SLICE(""), query_workload);
 }

@@ -145,6 +145,7 @@ const struct route request_routes[] = {
 	 "Send a request, and optionally wait for its reply; the body is its value", send_request,
 	 .request = BODY(ASK), .body = "any", .response = REPLY_SHAPE, .takes_instance_key = true,
 	 .parameters = PARAMETERS(INSTANCE, PATH("name", AS_TEXT, "The name of the request", .field = "name"),
+		QUERY("ref", AS_NUMBER, "Refuse it unless the call with this number still waits for it", .field = "ref"),
 		QUERY("key", AS_TEXT, "The key of its signal, as JSON", .field = "key"), WAIT, ENVELOPE("`value` and `types`"))},
 	{"GET", "/v1/instances/{id}/requests", "listRequests", "List the requests of an instance and their replies",
 	 get_requests, .request = BODY(QUERY), .permission = PERMISSION_READ,

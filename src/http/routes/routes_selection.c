@@ -5,6 +5,7 @@
  * the last id that matched at the beginning, so that a run ends even though new instances match. */
 #include "http/routes/instance_filter.h"
 #include "queries/instance_actions.h"
+#include "queries/instance_statements.h"
 #include "wire/actions.h"
 
 #define PAGE_SIZE_MAX 1000
@@ -97,7 +98,8 @@ struct outcome {
 	uint64_t id;
 	enum action_pass pass; /* that has found it */
 	enum { DONE, SKIPPED, REFUSED } kind;
-	uint64_t fork;
+	bool asks; /* It runs a function, and gets the signal as a request. */
+	uint64_t fork, request;
 	struct slice warning; /* JSON; empty: none */
 	const char *error;
 };
@@ -111,7 +113,8 @@ struct bulk {
 	size_t count, sent, answered, handled;
 	struct native natives[TOGETHER_MAX]; /* for the instances from `handled` to `sent` */
 	bool together;                       /* see is_independent and action_count_awaited */
-	bool more;                           /* after this page */
+	bool asks_functions;
+	bool more; /* after this page */
 	enum action_pass pass;
 };
 
@@ -127,6 +130,8 @@ static void write_outcomes(struct json_writer *json, const struct bulk *bulk, co
 		json_write_uint(json, "id", one->id);
 		if (one->fork != 0)
 			json_write_uint(json, "fork", one->fork);
+		if (one->request != 0)
+			json_write_uint(json, "request", one->request);
 		if (one->warning.size != 0)
 			json_write_raw(json, "warning", one->warning);
 		if (kind == REFUSED)
@@ -173,6 +178,8 @@ static void acted(struct exchange *exchange, const Clusterd__Wire__Response *res
 		outcome->fork = response->started->instance;
 		if (response->started->warning[0] != '\0')
 			json_quote(&quoted, slice_of(response->started->warning));
+	} else if (response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_REPLY) {
+		outcome->request = response->reply->request;
 	} else if (payload.size != 0 && json_member(payload, SLICE("warning"), &warning)) {
 		buffer_append_slice(&quoted, warning);
 	}
@@ -236,8 +243,10 @@ static void act_on_next(struct exchange *exchange)
 	for (size_t i = 0; i < (bulk->together ? TOGETHER_MAX : 1) && bulk->sent < bulk->count; i++) {
 		struct native *native = &bulk->natives[i];
 		native_prepare(exchange, native, bulk->action->request);
-		action_prepare(bulk->action, &bulk->options, bulk->page[bulk->sent++].id, &exchange->arena,
-		               &native->message);
+		const struct outcome *one = &bulk->page[bulk->sent++];
+		action_prepare(bulk->action, &bulk->options, one->id, &exchange->arena, &native->message);
+		if (one->asks)
+			native->message.body_case = BODY(ASK); /* Its body is that of a signal. */
 		native->failed = refused;
 		native_send(native, bulk->options.value, acted);
 	}
@@ -269,7 +278,9 @@ static void page_read(struct exchange *exchange, const Clusterd__Wire__Response 
 	struct outcome *page = arena_alloc(&exchange->arena, (bulk->count + json_count(payload) + 1) * sizeof *page);
 	bulk->page = bulk->count != 0 ? memcpy(page, bulk->page, bulk->count * sizeof *page) : page;
 	for (json_iterate(&rows, payload); json_next(&rows, &key, &row);)
-		bulk->page[bulk->count++] = (struct outcome){.id = (uint64_t)row_number(row, 0), .pass = bulk->pass};
+		bulk->page[bulk->count++] = (struct outcome){.id = (uint64_t)row_number(row, 0),
+		                                             .pass = bulk->pass,
+		                                             .asks = bulk->asks_functions && row_number(row, 1) != 0};
 	bulk->more = (response->rows->truncated && bulk->count > 0) ||
 	             (bulk->pass != PASS_REST && bulk->count == page_limit(exchange));
 	bulk->until = loop_now(exchange->http->loop) + PAGE_MS;
@@ -291,7 +302,7 @@ static void read_page(struct exchange *exchange)
 	bulk->filter.form = LIST_OLDEST_FIRST;
 	bulk->filter.limit = page_limit(exchange) - (uint32_t)bulk->count + 1;
 	struct instance_filter filter = action_filter_of_pass(&bulk->filter, bulk->pass);
-	struct query query = filter_query(exchange, &filter, "id");
+	struct query query = filter_query(exchange, &filter, bulk->asks_functions ? SQL_ID_AND_IS_FUNCTION : "id");
 	query_send(exchange, &query, bulk->filter.limit - 1, page_read);
 }
 
@@ -358,9 +369,10 @@ static const struct parameter members[] = {
 	MEMBER("key", AS_JSON, "signal"),
 	MEMBER("value", AS_JSON, "signal"),
 	MEMBER("types", AS_JSON, "signal"),
+	MEMBER("ask_functions", AS_BOOL, "signal"),
 	{.name = NULL},
 };
-enum { SAME_VERSIONS, FROM, FORCE, NAME, KEY, VALUE, TYPES, MEMBER_COUNT };
+enum { SAME_VERSIONS, FROM, FORCE, NAME, KEY, VALUE, TYPES, ASK_FUNCTIONS, MEMBER_COUNT };
 
 /* The description of each member names the actions that take it. */
 static bool read_options(struct exchange *exchange, struct bulk *bulk)
@@ -382,6 +394,7 @@ static bool read_options(struct exchange *exchange, struct bulk *bulk)
 		              ACTION_KEY_MAX);
 	if (exchange->request == NULL)
 		return false;
+	bulk->asks_functions = values[ASK_FUNCTIONS].number != 0;
 	bulk->options = (struct action_options){
 		.is_bulk = true,
 		.idempotency_key = key,
@@ -425,8 +438,9 @@ const struct route selection_routes[] = {
 		QUERY("action", AS_TEXT, "Only instances to which this bulk action would apply"), CONSISTENCY)},
 	{"POST", "/v1/bulk/{action}", "bulkAction", "Apply an action to one page of the instances that match a filter",
 	 bulk_action, .request = BODY(CONTROL),
-	 .body = "{same_versions?:boolean,from?:integer,force?:boolean,name?:string,key?:any,value?:any,types?:any}",
-	 .response = "BulkPage{done:[{id:integer,fork?:integer,warning?:string}],skipped:[integer],"
+	 .body = "{same_versions?:boolean,from?:integer,force?:boolean,name?:string,key?:any,value?:any,types?:any,"
+	         "ask_functions?:boolean}",
+	 .response = "BulkPage{done:[{id:integer,fork?:integer,request?:integer,warning?:string}],skipped:[integer],"
 	             "refused:[{id:integer,error:string}],next:string?}",
 	 .parameters = PARAMETERS(PATH("action", AS_TEXT, NULL, .write_help = list_instance_actions), FILTER_PARAMETERS, LIMIT,
 		QUERY("after", AS_TEXT, "The `next` of the previous page, or the `cursor` of a count"))},

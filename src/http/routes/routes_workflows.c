@@ -522,6 +522,7 @@ const struct route workflow_routes[] = {
 	{"POST", "/v1/instances/{id}/signals/{name}", "sendSignal", "Send a signal; the body is its value", send_signal,
 	 .request = BODY(SIGNAL), .body = "any", .response = "{warning?:string}",
 	 .parameters = PARAMETERS(INSTANCE, PATH("name", AS_TEXT, "The name of the signal", .field = "name"),
+		QUERY("ref", AS_NUMBER, "Refuse it unless the call with this number still waits for it", .field = "ref"),
 		QUERY("key", AS_TEXT, "The signal's key, as JSON", .field = "key"), ENVELOPE("`value` and `types`"))},
 	{"POST", "/v1/instances/{id}/cancel", "cancelInstance", "Cancel an instance", handle_native,
 	 .request = BODY(CANCEL), .response = "{warning?:string}", .parameters = PARAMETERS(INSTANCE)},

@@ -39,7 +39,8 @@ static bool needs_caller(const struct request *request, const struct credential 
 	bool is_from_daemon = (request->connection & (NODE_HOST_CONNECTION | OWN_CONNECTION)) != 0;
 	const struct request_handler *handler = request_handler_of(message);
 	return credential->kind != CREDENTIAL_CLUSTER || handler->audit.action != NULL || handler->starts_work ||
-	       message->body_case == BODY(CREATE_LOGIN_CODE) || (request_uses_pool(message) && !is_from_daemon);
+	       message->body_case == BODY(CREATE_LOGIN_CODE) || message->body_case == BODY(LOG_OUT) ||
+	       (request_uses_pool(message) && !is_from_daemon);
 }
 
 /* All tasks of a job are one user of a pool. `connection` is 0 unless it is one of the Unix socket. */

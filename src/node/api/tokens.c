@@ -3,7 +3,7 @@
  * A server reads them from its catalog. Agents have none, so the leader also sends the whole list to every live member
  * whenever it changes or the member reconnects, and each member confirms it. A list is identified by the log index at
  * which it was read, and a node keeps the newest one that it has seen from either source. The leader responds to a
- * change when all live members have confirmed it. */
+ * change when all live members have confirmed it. The list also has the logins of browsers that have logged out. */
 #include "node/api/access.h"
 
 #include "base/json_reader.h"
@@ -19,7 +19,10 @@
 #include "records/bytes.h"
 #include "records/node_faults.h"
 #include "wire/crypto/envelope.h"
+#include "wire/crypto/login_token.h"
 #include "wire/frame.h"
+
+#include <stdlib.h>
 
 #define PURPOSE "token"
 #define ENVELOPE_SIZE (TOKEN_KEY_SIZE + ENVELOPE_OVERHEAD)
@@ -27,6 +30,7 @@
 #define RESEND_MS 1000
 #define PENDING_MS 10000 /* after its start, an agent expects the list for this long */
 #define ANNOUNCE_MS 1000
+#define LOGIN_SIZE (TOKEN_IDENTITY_SIZE + 8)
 #define DAY_MS (24 * 3600 * 1000LL)
 #define WARNING_MAX_MS (30 * DAY_MS) /* before a token expires */
 #define REFUSAL_MS (3600 * 1000LL)   /* for which an expired token counts as being in use */
@@ -42,6 +46,7 @@ struct token {
 struct token_list {
 	struct token *items;
 	size_t count, capacity;
+	struct buffer ended_logins; /* sorted, in the form of Tokens.ended_logins */
 };
 
 /* What the leader knows about one member. */
@@ -78,6 +83,7 @@ static void list_finish(struct token_list *list)
 	if (list->items != NULL)
 		explicit_bzero(list->items, list->count * sizeof *list->items);
 	mem_free(list->items);
+	buffer_finish(&list->ended_logins);
 }
 
 static void forget_recipients(struct tokens *tokens)
@@ -122,6 +128,36 @@ static void list_add(void *context, const struct catalog_token *row)
 	memcpy(token->envelope, row->envelope.data, ENVELOPE_SIZE);
 }
 
+static void login_pack(const void *identity, msec expires, unsigned char ret_login[LOGIN_SIZE])
+{
+	memcpy(ret_login, identity, TOKEN_IDENTITY_SIZE);
+	for (size_t i = LOGIN_SIZE; i-- > TOKEN_IDENTITY_SIZE; expires >>= 8)
+		ret_login[i] = (unsigned char)expires;
+}
+
+static void list_add_login(void *context, struct slice identity, msec expires)
+{
+	unsigned char login[LOGIN_SIZE];
+	if (identity.size != TOKEN_IDENTITY_SIZE)
+		return;
+	login_pack(identity.data, expires, login);
+	buffer_append_slice(&((struct token_list *)context)->ended_logins, (struct slice){(char *)login, LOGIN_SIZE});
+}
+
+static int compare_logins(const void *left, const void *right)
+{
+	return memcmp(left, right, LOGIN_SIZE);
+}
+
+bool node_login_has_ended(const struct node *node, const unsigned char identity[TOKEN_IDENTITY_SIZE], msec expires)
+{
+	const struct buffer *ended = &node->api->tokens->list.ended_logins;
+	unsigned char login[LOGIN_SIZE];
+	login_pack(identity, expires, login);
+	return ended->size != 0 &&
+	       bsearch(login, ended->data, ended->size / LOGIN_SIZE, LOGIN_SIZE, compare_logins) != NULL;
+}
+
 static bool decrypt(const struct node *node, struct slice name, struct slice envelope, unsigned char *ret_key)
 {
 	struct buffer key = BUFFER_EMPTY;
@@ -158,10 +194,13 @@ static void update_credentials(struct node *node)
 static void adopt(struct node *node, struct token_list take_list, uint64_t index)
 {
 	struct tokens *tokens = node->api->tokens;
+	bool same_logins = slice_equal(buffer_slice(&tokens->list.ended_logins), buffer_slice(&take_list.ended_logins));
 	list_finish(&tokens->list);
 	tokens->list = take_list;
 	tokens->index = index;
 	update_credentials(node);
+	if (!same_logins && node->host->clients.credential_ended != NULL)
+		node->host->clients.credential_ended(node->context);
 	tokens_members_changed(node);
 }
 
@@ -169,6 +208,8 @@ static bool read_catalog(struct node *node, struct token_list *ret_list)
 {
 	struct error error;
 	int code = catalog_tokens(node->catalog, list_add, ret_list);
+	if (code == 0)
+		code = catalog_ended_logins(node->catalog, list_add_login, ret_list);
 	if (code == 0)
 		return true;
 	list_finish(ret_list);
@@ -227,6 +268,7 @@ static void receive_list(struct node *node, uint64_t member, const Clusterd__Wir
 			                                        slice_of(row->workflows), slice_of(row->keys),
 			                                        slice_of(row->user), slice_of(row->namespace_name)});
 		}
+		buffer_append_slice(&list.ended_logins, to_slice(message->ended_logins));
 		adopt(node, list, message->index);
 	}
 	if (node->agent && message->term > tokens->term)
@@ -309,6 +351,8 @@ static Clusterd__Wire__Tokens *build_message(struct node *node, struct arena *ar
 		row->envelope = (ProtobufCBinaryData){ENVELOPE_SIZE, (uint8_t *)token->envelope};
 		message->tokens[message->n_tokens++] = row;
 	}
+	struct slice logins = buffer_slice(&list.ended_logins);
+	message->ended_logins = to_bytes((struct slice){arena_string(arena, logins), logins.size});
 	list_finish(&list);
 	return message;
 }
@@ -562,6 +606,22 @@ void request_revoke_token(const struct request *request)
 	command.token->name = bytes_of(request->message->revoke_token->name);
 	if (may_change(request, request->message->revoke_token->name))
 		request_propose(request, &command);
+}
+
+/* The clocks of the nodes may differ, so the expiry has only a generous bound. */
+void request_log_out(const struct request *request)
+{
+	const Clusterd__Wire__Caller *caller = request->message->caller;
+	uint64_t expires = request->message->log_out->expires_ms;
+	Log__Entry command = ENTRY_TOKEN();
+	if (caller == NULL || caller->identity.len != TOKEN_IDENTITY_SIZE || expires == 0 ||
+	    expires > (uint64_t)(node_time(request->node) + 2 * LOGIN_MS)) {
+		request_refuse(request, ERR_INVALID, "only the login of a browser can log out");
+		return;
+	}
+	command.token->identity = caller->identity;
+	command.token->login_expires_ms = (msec)expires;
+	request_propose(request, &command);
 }
 
 struct listing {

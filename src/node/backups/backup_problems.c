@@ -59,6 +59,17 @@ static void judge_paths(struct slice listing, struct problem_list *list)
 	arena_finish(&arena);
 }
 
+static void add_failed_verification(struct slice error, struct problem_list *list)
+{
+	struct buffer line = BUFFER_EMPTY;
+	buffer_append_in_one_line(&line, error);
+	problem_remedy(list,
+	               problem_add(list, PROBLEM_BACKUP_FAILED, SLICE("verification"),
+	                           "the last verification has failed: %s", buffer_string(&line)),
+	               "Correct the cause, and then run: clusterctl backup verify");
+	buffer_finish(&line);
+}
+
 int backups_find_problems(struct node *node, struct problem_list *list)
 {
 	struct buffer text = BUFFER_EMPTY;
@@ -73,6 +84,8 @@ int backups_find_problems(struct node *node, struct problem_list *list)
 		                    "a verification has failed: %s", buffer_string(&text)),
 			"Configure a new repository, or repair this one with restic as the manual's page on backups "
 			"shows, and then verify it. See: clusterctl backup verify");
+	else if (code == 0 && (code = catalog_verification_error(node->catalog, &text)) == 1)
+		add_failed_verification(buffer_slice(&text), list);
 	buffer_clear(&text);
 	if (code >= 0 && (code = catalog_backup_volumes(node->catalog, &text)) == 0)
 		judge_volumes(buffer_slice(&text), list);

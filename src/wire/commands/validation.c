@@ -64,6 +64,8 @@ static bool token_is_valid(const Log__Token *token)
 {
 	enum token_role role;
 	struct token_scope scope;
+	if (token->login_expires_ms != 0)
+		return token->identity.len == TOKEN_IDENTITY_SIZE;
 	if (token_name_check(to_slice(token->name), NULL) != 0)
 		return false;
 	return token->role.len == 0 || (token_scope_parse(to_slice(token->role), to_slice(token->workflows),

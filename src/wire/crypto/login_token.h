@@ -1,5 +1,6 @@
 /* The bearer token of a browser: "ui.IDENTITY.EXPIRY.PROOF". It names the credential that asked for the login and is
- * signed with that credential's key, so every node can verify it without storing anything. */
+ * signed with that credential's key, so every node can verify it. The cluster stores only the logins that have
+ * ended early; see node/api/tokens.c. */
 #ifndef CLUSTERD_WIRE_LOGIN_TOKEN_H
 #define CLUSTERD_WIRE_LOGIN_TOKEN_H
 
@@ -8,6 +9,7 @@
 
 #define LOGIN_TOKEN_PREFIX "ui."
 #define LOGIN_TOKEN_SIZE 128
+#define LOGIN_MS (12 * 3600 * 1000LL)
 
 void login_token_make(const struct token_key *key, msec expires, char ret_token[LOGIN_TOKEN_SIZE]);
 /* Reads the identity, without verifying it. Returns false if the text is not a login token. */

@@ -343,6 +343,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO stream VALUES (1, 's', 1, 1, 1, 1, 1)",
 		"INSERT INTO stream_chunk VALUES (1, 1, 1, 1, 1, 1, '[1]')",
 		"INSERT INTO stream_writer VALUES (1, 1, 1, 1, 1)",
+		"INSERT INTO ended_login VALUES (x'01', 1)",
 		"INSERT INTO link_revocation VALUES ('t', 1)",
 		"INSERT INTO file_owner VALUES ('h', 'n', 1)",
 		"INSERT INTO file_upload VALUES ('h', 'o', 1)",
@@ -382,7 +383,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 	const char *tables = "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'guard_*'"
 	                     " AND name NOT IN ('call_queue', 'call_lane', 'call_entry', 'call_indexing',"
 	                     " 'call_share', 'task_request')"; /* each server's own */
-	assert_int_equal(outside_number(fixture, tables), 95);
+	assert_int_equal(outside_number(fixture, tables), 96);
 }
 
 static void hash_does_not_depend_on_how_rows_came_there(void **state)

@@ -157,7 +157,7 @@ static bool is_allowed(uint64_t connection, const struct request_type *type)
 		if (type->kind == REQUEST_READ)
 			return !is_administrative && type->permission != PERMISSION_WRITE &&
 			       !is_listed(" create_link create_call_link ", type->name);
-		return is_listed(SESSIONS "create_login_code subscribe unsubscribe ", type->name);
+		return is_listed(SESSIONS "create_login_code log_out subscribe unsubscribe ", type->name);
 	case WORK:
 		return is_listed(SESSIONS "status find_file read_program upload_program open_file claim_file "
 		                          "append_chunks create_call_link ",

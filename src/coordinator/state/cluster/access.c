@@ -13,7 +13,9 @@
 #include "coordinator/state/keys/audited_keys.h"
 #include "records/name_patterns.h"
 
-#define CLUSTER_ISSUER "cluster" /* the name of DIR/token, which has no row */
+#define CLUSTER_ISSUER "cluster"    /* the name of DIR/token, which has no row */
+#define ENDED_LOGINS_MAX 250        /* for each token, so that the whole list fits in one message */
+#define ENDED_LOGIN_KEPT_MS 3600000 /* after its expiry, for nodes whose clocks are behind */
 
 struct token_search {
 	const Log__Entry *command;
@@ -67,6 +69,20 @@ static int create_token(struct machine *machine, const struct token_search *sear
 	if (code == 0 && search->count >= TOKENS_MAX)
 		code = catalog_tokens_delete_expired(machine->catalog, machine->now);
 	return code != 0 ? code : catalog_token_insert(machine->catalog, &row);
+}
+
+static int end_login(struct machine *machine, const Log__Token *token, struct answer *ret_answer)
+{
+	int code = catalog_ended_logins_expire(machine->catalog, machine->now - ENDED_LOGIN_KEPT_MS);
+	if (code == 0)
+		code = catalog_login_end(machine->catalog, to_slice(token->identity), token->login_expires_ms,
+		                         ENDED_LOGINS_MAX);
+	if (code == 1)
+		*ret_answer = answer_error(ERR_LIMIT,
+		                           "too many logins of this token have ended recently (limit %d); revoke the "
+		                           "token to end all of them",
+		                           ENDED_LOGINS_MAX);
+	return code < 0 ? code : 0;
 }
 
 static int apply_token(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
@@ -129,7 +145,8 @@ static int apply_revoke_links(struct machine *machine, const Log__Entry *command
 int apply_access(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
 	if (command_kind(command) == COMMAND_TOKEN)
-		return apply_token(machine, command, ret_answer);
+		return command->token->login_expires_ms != 0 ? end_login(machine, command->token, ret_answer)
+		                                             : apply_token(machine, command, ret_answer);
 	return command_kind(command) == COMMAND_REVOKE_LINKS ? apply_revoke_links(machine, command, ret_answer)
 	                                                     : apply_claim_file(machine, command);
 }

@@ -635,21 +635,6 @@ int apply_timers(struct machine *machine, struct error *error)
 	return code;
 }
 
-/* Not one with a timer: signals that wait come before this one. In a workflow function, a timer is only a timeout. */
-static struct call *waiting_signal(const struct machine *machine, const struct running *running, struct slice name,
-                                   struct slice key)
-{
-	struct call *found = NULL;
-	for (struct call *call = running->calls; call != NULL; call = call->next) {
-		if (call->kind == INSTANCE_CALL_SIGNAL && call->state == CALL_RUNNING &&
-		    (call->due_ms == 0 || runs_code(running)) &&
-		    wait_matches(machine, call, name, key) &&
-		    (found == NULL || call->ref < found->ref))
-			found = call;
-	}
-	return found;
-}
-
 int apply_signal(struct machine *machine, const Log__Entry *command, struct signal_source source,
                  struct answer *ret_answer, struct error *error)
 {
@@ -664,9 +649,15 @@ int apply_signal(struct machine *machine, const Log__Entry *command, struct sign
 		return 0;
 	}
 	struct slice key = signal_key(machine, to_slice(command->signal->key), &own);
-	struct call *call = running->failing ? NULL
-	                                     : waiting_signal(machine, running, to_slice(command->signal->name), key);
-	if (call != NULL && runs_code(running) && !command->wants_reply) /* The function itself refuses a request. */
+	struct slice name = to_slice(command->signal->name);
+	uint32_t ref = command->signal->ref;
+	struct call *call = running->failing ? NULL : waiting_signal(machine, running, name, key, 0);
+	if (ref != 0 && (call == NULL || waiting_signal(machine, running, name, key, ref) == NULL))
+		*ret_answer = answer_error(ERR_CONFLICT,
+		                           "the wait %u of workflow %" PRIu64 " has ended, or is for another signal; "
+		                           "see what the workflow waits for now",
+		                           ref, id);
+	else if (call != NULL && runs_code(running) && !command->wants_reply) /* The function itself refuses a request. */
 		code = code_check_signal(machine, call, to_slice(command->signal->value), ret_answer);
 	if (code == 0 && ret_answer->code == 0)
 		code = signal_record(machine, running, command, source, key, ret_answer);

@@ -282,3 +282,17 @@ int signal_peek_several(struct machine *machine, struct call *wait, struct buffe
 	buffer_finish(&name);
 	return code;
 }
+
+/* Not one with a timer: signals that wait come before this one. In a workflow function, a timer is only a timeout. */
+struct call *waiting_signal(const struct machine *machine, const struct running *running, struct slice name,
+                            struct slice key, uint32_t ref)
+{
+	struct call *found = NULL;
+	for (struct call *call = running->calls; call != NULL; call = call->next) {
+		if (call->kind == INSTANCE_CALL_SIGNAL && call->state == CALL_RUNNING &&
+		    (call->due_ms == 0 || runs_code(running)) && (ref == 0 || call->ref == ref) &&
+		    wait_matches(machine, call, name, key) && (found == NULL || call->ref < found->ref))
+			found = call;
+	}
+	return found;
+}

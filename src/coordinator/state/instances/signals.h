@@ -29,6 +29,9 @@ bool wait_has_several_names(const struct call *wait);
 bool wait_has_name(const struct call *wait, struct slice name);
 /* `key` comes from signal_key. */
 bool wait_matches(const struct machine *machine, const struct call *wait, struct slice name, struct slice key);
+/* Returns the oldest wait that would take the signal, or NULL. A `ref` other than 0 considers only that wait. */
+struct call *waiting_signal(const struct machine *machine, const struct running *running, struct slice name,
+                            struct slice key, uint32_t ref);
 /* For a wait for several names: sets `queued_seq` to the oldest signal for it, and gives that signal's name. */
 int signal_peek_several(struct machine *machine, struct call *wait, struct buffer *out_name);
 

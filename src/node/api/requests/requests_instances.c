@@ -355,6 +355,7 @@ void request_signal_instance(const struct request *request, uint64_t id)
 		command.signal->key = to_bytes(buffer_slice(&key));
 		command.signal->value = to_bytes(buffer_slice(&value));
 		command.signal->types = body->types;
+		command.signal->ref = body->ref;
 		if (link_admits_signal(request, &command))
 			request_propose(request, &command);
 	}
