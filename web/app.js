@@ -82,7 +82,7 @@ function closePages() {
   frame = page = null;
 }
 
-/** @param {string} [problem] Why the last login failed. */
+/** @param {string} [problem] Why the last login failed or ended. */
 function show(problem) {
   if (!isLoggedIn()) {
     closePages();
@@ -131,5 +131,15 @@ addEventListener("storage", ({ key }) => {
   if (key === "clusterd.role") closePages();
   if (key === "clusterd.role" || isLoggedIn() !== (frame !== null)) show();
 });
-session.addEventListener("logout", () => show());
+session.addEventListener("logout", (event) => show(/** @type {CustomEvent} */ (event).detail ?? undefined));
+// After the first click of a double click, another button may be under the pointer, such as Resume in place of Pause.
+addEventListener(
+  "click",
+  (event) => {
+    if (event.detail < 2 || !(event.target instanceof Element && event.target.closest("button"))) return;
+    event.preventDefault();
+    event.stopPropagation();
+  },
+  { capture: true },
+);
 route();

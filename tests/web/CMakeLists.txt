@@ -24,7 +24,11 @@ set_tests_properties(cluster/web_builds PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 
 add_test(NAME cluster/web_operator
   COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/run.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> operator)
 set_tests_properties(cluster/web_operator PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 PROCESSORS 2)
-# A pipeline of 300 samples, the workload, and the control of an array.
+# A pipeline of 300 samples, the workload, the control of an array, and the rules of rules.js.
 add_test(NAME cluster/web_pipeline
   COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/run.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> pipeline)
-set_tests_properties(cluster/web_pipeline PROPERTIES TIMEOUT 300 SKIP_RETURN_CODE 77 PROCESSORS 2)
+set_tests_properties(cluster/web_pipeline PROPERTIES TIMEOUT 600 SKIP_RETURN_CODE 77 PROCESSORS 2)
+# A reverse proxy, a login that expires, backups on another node, and a change of leader during a bulk action.
+add_test(NAME cluster/web_deployed
+  COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/run.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl> deployed)
+set_tests_properties(cluster/web_deployed PROPERTIES TIMEOUT 600 SKIP_RETURN_CODE 77 PROCESSORS 3)

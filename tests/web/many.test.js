@@ -91,7 +91,7 @@ describe("many instances in the web UI", () => {
     await shows(".matches", "501 failed");
     await page.locator(".error-group", { hasText: /^500.*did not answer for order \*/ }).click();
     await shows(".matches", "500 workflows");
-    assert.match(await input("Text of the error").inputValue(), /did not answer/);
+    await page.getByRole("link", { name: /^Error: / }).waitFor();
     await button("Act on all that match").click();
     await button("Retry 500 workflows").waitFor();
     await input("Action").selectOption("fork");
@@ -162,7 +162,10 @@ describe("many instances in the web UI", () => {
     await shows(".matches", "1 workflow");
 
     await open("/start/Echo");
-    await input("Labels").fill("room=a, b, topic=news");
+    for (const [i, label] of ["room=a, b", "topic=news"].entries()) {
+      await button("Add item to Labels").click();
+      await input(`Labels[${i}]`).fill(label);
+    }
     await input("Deadline").fill("1h");
     await button("Start workflow").click();
     await shows(".facts", /room=a, b.*topic=news.*Deadline/);

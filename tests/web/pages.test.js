@@ -4,6 +4,7 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
+import fs from "node:fs";
 import { join } from "node:path";
 import { after, afterEach, before, describe, it } from "node:test";
 import axe from "axe-core";
@@ -351,6 +352,21 @@ describe("the pages of the web UI", () => {
     await confirm("Start");
     await page.locator("tr", { hasText: /Z\s*Complete/ }).waitFor({ timeout: 4 * TIMEOUT_MS });
     await shows(".facts", /Last runCompleted/);
+  });
+
+  it("shows a failed verification with its cause, and as a problem until one passes", async () => {
+    const [repository, away] = ["repository", "away"].map((name) => join(cluster.directory, name));
+    const problems = () => column("SELECT cause FROM problem WHERE subject = 'verification'");
+    fs.renameSync(repository, away);
+    await button("Verify").click();
+    await confirm("Start");
+    await shows("[role=alert]", /The last verification has failed.*repository/s);
+    await shows(".facts", /Last verificationFailed/);
+    await open("/");
+    await shows(".problem", /Backup failed: verification.*repository/s);
+    fs.renameSync(away, repository);
+    await run("backup", "verify");
+    await until("the end of the problem", async () => (await problems()).length === 0);
   });
 
   it("returns to the scroll position on Back", async () => {

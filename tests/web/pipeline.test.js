@@ -5,6 +5,7 @@ import fs from "node:fs";
 import { join } from "node:path";
 import { after, before, it } from "node:test";
 import axe from "axe-core";
+import { describeRules } from "./rules.js";
 import { Cluster, TIMEOUT_MS, launchBrowser, until } from "./support.js";
 
 const cluster = new Cluster(["a"]);
@@ -224,3 +225,5 @@ it("shows the partitions and quotas below the workload", async () => {
   await shows("tbody tr", /daemon.*0 of 64.*0 of 2/);
   await look("policy");
 });
+
+describeRules(() => ({ cluster, page }));

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Runs the browser tests of the web UI. They are skipped if Node.js or Chromium is missing.
-#   run.sh CLUSTERD CLUSTERCTL [ui | pages | many | projects | builds | operator | pipeline]
+#   run.sh CLUSTERD CLUSTERCTL [ui | pages | many | projects | builds | operator | pipeline | deployed]
 set -eu
 here=$(dirname "$0")
 for tool in node npm chromium python3; do

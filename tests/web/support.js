@@ -67,6 +67,14 @@ export class Cluster {
     this.#urls.set(name, await until(`node ${name} to serve HTTP`, () => this.#firstLine(name, "http-endpoint")));
   }
 
+  /** Starts a node that was killed, at its earlier addresses. */
+  async restart(name) {
+    const addresses = ["--listen", this.#firstLine(name, "endpoint"), "--http", new URL(this.url(name)).host];
+    for (const file of ["endpoint", "http-endpoint"]) fs.rmSync(join(this.directory, name, file));
+    await this.startNode(name, ...addresses);
+    await this.run(name, "status", "--wait");
+  }
+
   /** Runs clusterctl on a node and returns its output. */
   run(name, ...words) {
     return this.runWith({}, name, ...words);
@@ -93,6 +101,20 @@ export class Cluster {
     await Promise.all([...this.#children.keys()].map((name) => this.kill(name)));
     fs.rmSync(this.directory, { recursive: true, force: true, maxRetries: 5 });
   }
+}
+
+/** The usual ways to find and use the parts of a page. */
+export function actionsOf(page) {
+  const button = (name) => page.getByRole("button", { name, exact: true });
+  return {
+    button,
+    input: (name) => page.getByLabel(name, { exact: true }),
+    shows: (selector, text) => page.locator(selector, { hasText: text }).first().waitFor(),
+    async confirm(name) {
+      await button(name).click();
+      await page.locator("dialog").waitFor({ state: "detached" });
+    },
+  };
 }
 
 export function launchBrowser() {

@@ -89,7 +89,11 @@ describe("the web UI", () => {
     await tab.close();
     await shows("h1", "Keys");
 
+    const headers = { Authorization: `Bearer ${await page.evaluate(() => localStorage.getItem("clusterd.token"))}` };
     await button("Log out").click();
+    await shows("h1", "Log in");
+    for (const name of cluster.names)
+      assert.equal((await fetch(`${cluster.url(name)}/v1/status`, { headers })).status, 401);
     await input("Or paste a login link").fill(url);
     await button("Log in").click();
     await shows("[role=alert]", "code");
@@ -428,6 +432,28 @@ describe("the web UI", () => {
     assert.equal(await statusWith({}), 200);
   });
 
+  it("says why a drain waits, on the pages of the node, the job, the workload and the overview", async (t) => {
+    const others = cluster.names.filter((name) => name !== "c");
+    t.after(async () => {
+      await run("job", "stop", "pinned", "--wait");
+      await run("node", "drain", "c", "--cancel");
+      for (const name of others) await run("node", "eligibility", name, "--enable");
+    });
+    for (const name of others) await run("node", "eligibility", name, "--disable");
+    await runJob("pinned", 'type = service  update = {min_healthy: 0s}  exec = ["sleep", "120"]');
+    await open("/usage?node=c");
+    await button("Drain").click();
+    await page.getByRole("dialog").getByRole("button", { name: "Drain" }).click();
+    for (const address of ["/usage?node=c", "/workload", "/"]) {
+      await open(address);
+      await page.reload();
+      await shows(".notice", /The drain of c waits for pinned.*eligible/s);
+    }
+    await link("pinned").click();
+    await shows("h1", "pinned");
+    await shows(".notice", /waiting.*eligible/s);
+  });
+
   it("keeps working during a leader change, and reports a lost quorum and a lost node", async () => {
     const id = await run("workflow", "start", "Approve");
     await until("three voters", async () =>
@@ -448,6 +474,9 @@ describe("the web UI", () => {
     await stateIs("Completed");
     await shows(".connection", new RegExp(`Leader: [^${leader}]`));
     assert.equal((await query(`SELECT 1 FROM pi_history WHERE instance = ${id} AND kind = 'signal'`)).length, 1);
+    await open("/");
+    await shows("tr", new RegExp(`^${leader}.*Failed`));
+    assert.match(await page.locator(".problems").innerText({ timeout: 1000 }), new RegExp(`unreachable: ${leader}`));
 
     await cluster.kill(cluster.names.find((name) => name !== node && name !== leader));
     await shows(".banner", "This node has no leader");
@@ -455,6 +484,13 @@ describe("the web UI", () => {
     await page.reload();
     await shows(".tile", /Leader\s*None/);
     await shows(".problem", "No quorum: 1 of 3 voters are alive");
+    const sections = await page.locator("nav[aria-label=Sections] a").evaluateAll((all) => all.map(({ hash }) => hash));
+    assert.ok(sections.includes("#/projects") && sections.includes("#/workload"));
+    for (const address of sections) {
+      await open(address.slice(1));
+      await page.locator("main .skeleton").first().waitFor({ state: "detached" });
+      assert.doesNotMatch(await page.locator("main").innerText(), /Cannot load/, address);
+    }
     await open("/workflows");
     await link(`Approve #${id}`).waitFor();
     await cluster.kill(node);

@@ -1,4 +1,4 @@
-"""Workflow functions for pages.test.js."""
+"""Workflow functions for pages.test.js and rules.js."""
 
 import asyncio
 import sys
@@ -28,6 +28,11 @@ async def shipment(
     ctx.publish("status", {"speed": speed, "note": note})
     await ctx.signal("go")
     return list(await asyncio.gather(*(ctx.start(parcel, text) for text in texts)))
+
+
+@worker.workflow
+async def approval(ctx: clusterd.Context) -> bool:
+    return await ctx.signal("open", bool)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 // Modal dialogs, forms that report their errors, and short confirmations of what happened.
-import { messageOf } from "../lib/api.js";
+import { messageOf, withKeys } from "../lib/api.js";
 import { h, replace } from "../lib/dom.js";
 import { capitalize } from "../lib/format.js";
 import { icon } from "./icons.js";
@@ -25,38 +25,50 @@ function report(success, result) {
   if (result?.warning) toast(capitalize(result.warning), "waiting");
 }
 
+/** Shows a message until the action ends. @param {string} message @param {() => Promise<unknown>} action */
+export function during(message, action) {
+  const element = addToast(message, "active");
+  return action().finally(() => element.remove());
+}
+
 /**
  * Runs an action that needs no confirmation, and reports its outcome.
  * @param {() => Promise<unknown>} action @param {string} success @param {string} [meanwhile] Stays until the action ends.
  */
 export async function perform(action, success, meanwhile) {
-  const element = meanwhile ? addToast(meanwhile, "active") : null;
-  await action().then(
+  await (meanwhile ? during(meanwhile, action) : action()).then(
     (result) => report(success, result),
     (error) => toast(capitalize(messageOf(error)), "bad"),
   );
-  element?.remove();
 }
+
+/** The uploads in progress, by their file choosers. @type {WeakMap<Element, Promise<unknown>>} */
+export const uploads = new WeakMap();
+
+/** @param {HTMLElement} element */
+const uploadsIn = (element) => [...element.querySelectorAll("input")].flatMap((input) => uploads.get(input) ?? []);
 
 /** @param {string} label @param {HTMLElement} control @param {Content} [hint] */
 export const field = (label, control, hint) =>
   h("div", { class: "field" }, h("label", {}, h("span", {}, label), control), hint && h("small", {}, hint));
 
 /**
- * A form that submits once at a time, and keeps its input if `submit` throws.
+ * A form that submits once at a time, after its uploads have ended, and keeps its input if `submit` throws.
  * @param {{body: Content, label: string, submit: () => Promise<unknown>, danger?: boolean, others?: Content}} options
  */
 export function form({ body, label, submit, danger, others }) {
   const problem = h("div", { class: "contents" });
   const confirm = h("button", { class: `button ${danger ? "destructive" : "primary"}` }, label);
   const element = h("form", { class: "form" }, body, problem, h("div", { class: "actions" }, others, confirm));
+  const keys = new Map();
   element.onsubmit = async (event) => {
     event.preventDefault();
     if (confirm.ariaBusy === "true") return;
     confirm.ariaBusy = "true";
     replace(problem);
     try {
-      await submit();
+      while (uploadsIn(element).length > 0) await Promise.race(uploadsIn(element));
+      if (element.isConnected) await withKeys(keys, submit);
     } catch (error) {
       replace(problem, notice("bad", capitalize(messageOf(error))));
     }

@@ -1,11 +1,11 @@
 // Builds form fields from the types of the workflow language. Fields read and write JSON as text, so that numbers
 // keep their precision. The node makes the final type check.
-import { upload } from "../lib/api.js";
+import { messageOf, upload } from "../lib/api.js";
 import { h, replace } from "../lib/dom.js";
 import { parseDuration } from "../lib/flow.js";
 import { entriesOf } from "../lib/json.js";
 import { formatJson } from "./code.js";
-import { perform } from "./dialog.js";
+import { toast, uploads } from "./dialog.js";
 import { button, iconButton, muted } from "./widgets.js";
 
 /** @typedef {import("../lib/flow.js").Type} Type */
@@ -82,21 +82,51 @@ export function jsonField({ label, value, fallback }) {
   return { element, read: () => (element.value.trim() === "" ? null : checkJson(element.value.trim(), label)) };
 }
 
-/** Uploads the chosen file and fills in its File value. @param {Options} options @returns {Field} */
+/** Uploads the chosen file and fills in its File value. Only the latest choice counts. @param {Options} options @returns {Field} */
 function fileField(options) {
   const json = jsonField({ ...options, fallback: options.fallback ?? "Choose a file to upload it" });
   const chooser = h("input", { type: "file", "aria-label": `Upload ${options.label}` });
+  const hint = json.element.placeholder;
+  let current = new AbortController();
+  /** Why the field does not have the value of the chosen file. */
+  let problem = "";
+  const settle = (why = "") => {
+    current.abort();
+    uploads.delete(chooser);
+    problem = why;
+    json.element.placeholder = why || hint;
+  };
   json.element.rows = 1;
+  // After a failure, choosing the same file again must count as a change.
+  chooser.onclick = () => void (problem && !uploads.has(chooser) && (chooser.value = ""));
+  json.element.oninput = () => {
+    chooser.value = "";
+    settle();
+  };
   chooser.onchange = () => {
     const file = chooser.files?.[0];
-    if (!file) return;
     json.element.value = "";
-    json.element.placeholder = "Uploading…";
-    perform(async () => (json.element.value = JSON.stringify(await upload(file))), `Uploaded ${file.name}`).then(
-      () => (json.element.placeholder = ""),
-    );
+    settle(file && `${file.name} is still being uploaded.`);
+    if (!file) return;
+    const { signal } = (current = new AbortController());
+    const succeed = (/** @type {unknown} */ value) => {
+      if (signal.aborted) return;
+      json.element.value = JSON.stringify(value);
+      settle();
+      toast(`Uploaded ${file.name}`);
+    };
+    const fail = (/** @type {unknown} */ error) => {
+      if (signal.aborted) return;
+      settle(`The upload of ${file.name} has failed. Choose the file again. ${messageOf(error)}`);
+      toast(problem, "bad");
+    };
+    uploads.set(chooser, upload(file, signal).then(succeed, fail));
   };
-  return { element: h("div", { class: "parts" }, chooser, json.element), read: json.read };
+  const read = () => {
+    if (problem) throw new Error(problem);
+    return json.read();
+  };
+  return { element: h("div", { class: "parts" }, chooser, json.element), read };
 }
 
 /**
@@ -285,7 +315,7 @@ function optionalField(type, { label, value, fallback }) {
 }
 
 /** @param {Type} type @param {Options} options @returns {Field} */
-function fieldFor(type, options) {
+export function fieldFor(type, options) {
   if (type.optional) return optionalField(type, options);
   if (type.kind === "record") return recordField(type.members, options);
   if (type.kind === "list") return listField(type.item, options);

@@ -14,7 +14,7 @@ import {
 import { h, patch } from "../lib/dom.js";
 import { capitalize } from "../lib/format.js";
 import { currentAddress, href, navigate } from "../lib/view.js";
-import { openDialog } from "./dialog.js";
+import { during, openDialog } from "./dialog.js";
 import { icon } from "./icons.js";
 import { toggleTheme } from "./theme.js";
 import { button, iconButton, notice } from "./widgets.js";
@@ -194,7 +194,7 @@ export function shell(view) {
     { class: "tools" },
     iconButton("Switch the theme", "theme", toggleTheme),
     iconButton("Keyboard shortcuts", "keyboard", showShortcuts),
-    iconButton("Log out", "logout", logOut),
+    iconButton("Log out", "logout", () => during("Logging out…", logOut)),
   );
   const brand = h("a", { class: "brand", href: href([]) }, h("img", { src: "icon.svg", alt: "" }), "clusterd");
   const role =

@@ -1,5 +1,6 @@
 // The client for the HTTP API of the node that served the page, and the browser's login session.
 import { parseExcept } from "./json.js";
+import { sha256 as hashOf } from "./sha256.js";
 
 /** @typedef {Record<string, any>} Row */
 /** @typedef {Record<string, string | number | boolean | null | undefined | typeof EMPTY>} Query */
@@ -11,11 +12,13 @@ const TOKEN_KEY = "clusterd.token";
 const ROLE_KEY = "clusterd.role";
 const NAMESPACE_KEY = "clusterd.namespace";
 const WRITE_ATTEMPTS = 4;
+const UPLOAD_PART_SIZE = 8 << 20;
+const LOGOUT_TIMEOUT_MS = 15_000;
 const READ_TIMEOUT_MS = 20_000;
 /** A browser opens six connections to a host. Reads that wait for a leader must leave some for the status and for writes. */
 const READS_MAX = 4;
 
-/** Emits "logout" when the node no longer accepts the token. */
+/** Emits "logout" when the browser has dropped its token. The `detail` is a message for the login page, if there is one. */
 export const session = new EventTarget();
 
 let clockOffset = 0;
@@ -25,6 +28,8 @@ let leaderLost = new AbortController();
 let activeReads = 0;
 /** @type {(() => void)[]} */
 const queuedReads = [];
+/** @type {Map<string, string> | null} See `withKeys`. */
+let unsettledKeys = null;
 
 export class ApiError extends Error {
   /** @param {number} status The HTTP status, or 0 if the node did not respond. @param {string} message */
@@ -34,8 +39,8 @@ export class ApiError extends Error {
   }
 }
 
-/** Whether the same request can succeed later. @param {unknown} error */
-export const isTransient = (error) => error instanceof ApiError && [0, 429, 503].includes(error.status);
+/** Whether the same request can succeed later. 502 and 504 come from a proxy. @param {unknown} error */
+export const isTransient = (error) => error instanceof ApiError && [0, 429, 502, 503, 504].includes(error.status);
 
 /** @param {unknown} error */
 export const messageOf = (error) => (error instanceof Error ? error.message : String(error));
@@ -88,11 +93,24 @@ export async function listNamespaces() {
   return rows.map((/** @type {string[]} */ [name]) => name);
 }
 
-export function logOut() {
+/** @param {string} [message] */
+function forgetLogin(message) {
   sessionStorage.removeItem(NAMESPACE_KEY);
   localStorage.removeItem(ROLE_KEY);
   localStorage.removeItem(TOKEN_KEY);
-  session.dispatchEvent(new Event("logout"));
+  session.dispatchEvent(new CustomEvent("logout", { detail: message }));
+}
+
+/** Ends the login on all nodes. The browser drops its token even if that fails, and the login page then says so. */
+export async function logOut() {
+  const problem = await send("POST", "logout", {}, { signal: AbortSignal.timeout(LOGOUT_TIMEOUT_MS) })
+    .then((response) => readJson(response))
+    .then(
+      ({ unconfirmed }) =>
+        unconfirmed.length > 0 && `These nodes have not confirmed it yet: ${unconfirmed.join(", ")}.`,
+      (error) => error.status !== 401 && messageOf(error),
+    );
+  forgetLogin(problem ? `This browser is logged out, but a copy of its token may still work. ${problem}` : undefined);
 }
 
 /** Only the node that issued a code knows it, and a load balancer may choose another. @param {string} code */
@@ -163,16 +181,20 @@ async function send(method, route, query, options) {
   const offset = Date.parse(response.headers.get("Date") ?? "") + 500 - Date.now();
   if (Math.abs(offset - clockOffset) > 5000) clockOffset = offset;
   if (response.ok) return response;
-  if (response.status === 401 && route !== "login" && token === localStorage.getItem(TOKEN_KEY)) logOut();
+  if (response.status === 401 && token !== null && token === localStorage.getItem(TOKEN_KEY))
+    forgetLogin("Your login has expired or has been ended.");
   const problem = await response.json().catch(() => ({}));
   throw new ApiError(response.status, problem.detail ?? `${response.status} ${response.statusText}`);
 }
 
+/** @returns {never} */
+export function interrupt() {
+  throw new ApiError(0, "The connection to the node was interrupted.");
+}
+
 /** @param {Response} response @param {string[]} [exact] Members that stay JSON text. @returns {Promise<any>} */
 async function readJson(response, exact) {
-  const text = await response.text().catch(() => {
-    throw new ApiError(0, "The connection to the node was interrupted.");
-  });
+  const text = await response.text().catch(interrupt);
   if (exact) return parseExcept(text, exact);
   return /\d{16}/.test(text) ? JSON.parse(text, keepLargeIntegers) : JSON.parse(text);
 }
@@ -194,6 +216,7 @@ async function read(method, route, query, body, exact) {
         return await readJson(await send(method, route, current, { body, signal }), exact);
       } catch (error) {
         if (!interrupted.aborted) throw error;
+        if (!("consistency" in query)) throw new ApiError(503, "This node has lost its leader.");
       }
     }
   } finally {
@@ -251,18 +274,35 @@ export async function getAll(route, query = {}) {
 export const newKey = () => `ui-${crypto.getRandomValues(new Uint32Array(4)).join("-")}`;
 
 /**
+ * Runs a form's submission. While the outcome of one of its changes is unknown, `keys` has that change's idempotency key,
+ * so that submitting the same content again repeats the change instead of making a second one.
+ * @param {Map<string, string>} keys @param {() => Promise<unknown>} submit
+ */
+export async function withKeys(keys, submit) {
+  unsettledKeys = keys;
+  try {
+    await submit();
+  } finally {
+    if (unsettledKeys === keys) unsettledKeys = null;
+  }
+}
+
+/**
  * Makes a change. If the outcome is unknown, as during a leader change, the request is repeated with the same
  * idempotency key, so it takes effect once.
- * @param {string} method @param {string} route @param {string} body @param {Query} query @param {string} key
+ * @param {string} method @param {string} route @param {string} body @param {Query} query @param {string} [key]
  * @param {string[]} [exact]
  */
 async function change(method, route, body, query, key, exact) {
-  const headers = { "Idempotency-Key": key };
+  const [keys, content] = [unsettledKeys, JSON.stringify([method, route, queryString(query), body])];
+  const headers = { "Idempotency-Key": key ?? keys?.get(content) ?? newKey() };
+  keys?.delete(content);
   for (let attempt = 1; ; attempt++) {
     try {
       return await readJson(await send(method, route, query, { body, headers }), exact);
     } catch (error) {
       if (!isTransient(error)) throw error;
+      if (attempt === WRITE_ATTEMPTS) keys?.set(content, headers["Idempotency-Key"]);
       if (attempt === WRITE_ATTEMPTS)
         throw new ApiError(503, `${messageOf(error)} (The change may or may not have been made.)`);
       await new Promise((resolve) => setTimeout(resolve, 500 * attempt));
@@ -274,18 +314,24 @@ async function change(method, route, body, query, key, exact) {
  * @param {string} route @param {string} [body] JSON text. @param {Query} [query]
  * @param {string} [key] The idempotency key. @param {string[]} [exact] Members to return as JSON text.
  */
-export const post = (route, body = "", query = {}, key = newKey(), exact) =>
-  change("POST", route, body, query, key, exact);
+export const post = (route, body = "", query = {}, key, exact) => change("POST", route, body, query, key, exact);
 
 /** @param {string} route @param {string} body JSON text. */
-export const put = (route, body) => change("PUT", route, body, {}, newKey());
+export const put = (route, body) => change("PUT", route, body, {});
 
 /** @param {string} route */
-export const remove = (route) => change("DELETE", route, "", {}, newKey());
+export const remove = (route) => change("DELETE", route, "", {});
 
-/** Stores a file and returns its File value. @param {File} file */
-export async function upload(file) {
-  return readJson(await send("POST", "files", { name: file.name }, { body: file }));
+/** Stores a file and returns its File value. @param {File} file @param {AbortSignal} signal */
+export async function upload(file, signal) {
+  const whole = file.size > UPLOAD_PART_SIZE ? { size: file.size, sha256: await hashOf(file, signal) } : {};
+  for (let progress = { offset: 0 }; ;) {
+    const body = file.slice(progress.offset, progress.offset + UPLOAD_PART_SIZE);
+    progress = await readJson(
+      await send("POST", "files", { name: file.name, ...whole, ...progress }, { body, signal }),
+    );
+    if ("sha256" in progress) return progress;
+  }
 }
 
 /**
@@ -297,7 +343,7 @@ export async function* getLines(route, query, signal) {
   const reader = /** @type {ReadableStream} */ (response.body).pipeThrough(new TextDecoderStream()).getReader();
   try {
     yield [];
-    for (let rest = "", part; !(part = await reader.read()).done;) {
+    for (let rest = "", part; !(part = await reader.read().catch(interrupt)).done;) {
       const lines = (rest + part.value).split("\n");
       rest = lines.pop() ?? "";
       yield lines.filter(Boolean).map((line) => JSON.parse(line));

@@ -37,7 +37,7 @@ function scheduleCard(view, status) {
         title: `${label}?`,
         body: h("p", {}, effect),
         label: "Start",
-        success: "Started the job",
+        success: "Started the job. This page will show its outcome.",
         action: () => post(route),
       }),
     );
@@ -51,7 +51,12 @@ function scheduleCard(view, status) {
         ["Next run", status.paused ? ui.badge("paused") : ui.time(status.next_ms)],
         ["Current run", status.current_run && run(status.current_run, "running")],
         ["Last run", status.last_run && [run(status.last_run, status.last_state), " ", ui.time(status.last_ms)]],
-        ["Last verification", ui.time(status.verified_ms)],
+        [
+          "Last verification",
+          status.failed_verification
+            ? [run(status.failed_verification, "failed"), " ", ui.time(status.verification_failed_ms)]
+            : ui.time(status.verified_ms),
+        ],
       ]),
     ),
     h(
@@ -76,6 +81,8 @@ export function backupsPage(view) {
     ui.pageHeader("Backups"),
     live(view, load, ([status, backups, volumes]) => [
       status.damage !== null && ui.notice("bad", "The repository is damaged", status.damage),
+      status.failed_verification !== null &&
+        ui.notice("bad", "The last verification has failed", status.verification_error),
       status.last_state === "failed" && ui.notice("bad", "The last run has failed", status.last_error),
       status.job === null
         ? ui.card(null, ui.empty("backup", "No backups are scheduled", "They go to a restic repository.", setUp))

@@ -1,5 +1,5 @@
 // The buttons and dialogs that change one instance.
-import { get, getPage, hasLeader, newKey, path, post, remove, seesValues } from "../lib/api.js";
+import { get, getPage, hasLeader, path, post, remove, seesValues } from "../lib/api.js";
 import { h, replace } from "../lib/dom.js";
 import { isFunction, parseType } from "../lib/flow.js";
 import { shorten } from "../lib/format.js";
@@ -49,7 +49,7 @@ function showReply({ state, value, error }) {
 }
 
 /** A refusal keeps the dialog open. @param {Row} request */
-function checkReceipt({ state, error }) {
+export function checkReceipt({ state, error }) {
   if (error && error.type !== "NoReply")
     throw new Error(`The workflow did not take this signal: ${shorten(error.message, 1000)}`);
   return {
@@ -119,11 +119,13 @@ export async function signalDialog(view, { id, process, version }, awaited, asRe
   else name.oninput = () => hasAnswers !== isBool() && build();
   build();
   const action = async () => {
-    const query = { key: keyed && key.value.trim() ? checkJson(key.value.trim(), "the key") : null };
+    const keyJson = keyed && key.value.trim() ? checkJson(key.value.trim(), "the key") : null;
+    const isAwaited = name.value === awaited?.process && (!keyed || key.value === key.defaultValue);
+    const query = { key: keyJson, ref: isAwaited ? awaited?.ref : null };
     const body = value.read() ?? "";
     if (!asRequest && !ofFunction) return post(path`instances/${id}/signals/${name.value}`, body, query);
     const route = path`instances/${id}/requests/${name.value}`;
-    const request = await post(route, body, { ...query, wait: REPLY_WAIT }, newKey(), ["value"]);
+    const request = await post(route, body, { ...query, wait: REPLY_WAIT }, undefined, ["value"]);
     return asRequest ? showReply(request) : checkReceipt(request);
   };
   confirmAction(view, {

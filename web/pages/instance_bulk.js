@@ -6,7 +6,15 @@ import { field, form, openDialog, toast } from "../components/dialog.js";
 import { checkJson, jsonField } from "../components/fields.js";
 import { live } from "../components/live.js";
 import * as ui from "../components/widgets.js";
-import { CANCEL_TEXT, DELETE_TEXT, FORK_TEXT, PAUSE_TEXT, RETRY_TEXT, forkFields } from "./instance_actions.js";
+import {
+  CANCEL_TEXT,
+  DELETE_TEXT,
+  FORK_TEXT,
+  PAUSE_TEXT,
+  RETRY_TEXT,
+  checkReceipt,
+  forkFields,
+} from "./instance_actions.js";
 import { MOVE_TEXT } from "./instance_build.js";
 import { filterOf } from "./instance_filter.js";
 
@@ -19,6 +27,7 @@ import { filterOf } from "./instance_filter.js";
 const GROUPS_SHOWN = 5;
 const PROBLEMS_SHOWN = 10;
 const COUNT_INTERVAL_MS = 5000;
+const VERDICT_WAIT_MS = 5000;
 
 /** @returns {Options} */
 function signalFields() {
@@ -27,7 +36,7 @@ function signalFields() {
   const value = jsonField({ label: "Value" });
   const read = () => {
     const keyJson = key.value.trim() ? checkJson(key.value.trim(), "the key") : "null";
-    return `{"name":${JSON.stringify(name.value)},"key":${keyJson},"value":${value.read() ?? "null"}}`;
+    return `{"name":${JSON.stringify(name.value)},"key":${keyJson},"value":${value.read() ?? "null"},"ask_functions":true}`;
   };
   const valueField = h("div", { class: "field" }, h("span", {}, "Value"), value.element);
   return {
@@ -81,10 +90,23 @@ class Run {
 
   async advance() {
     const page = await post(`bulk/${this.action.name}`, this.body, { ...this.filter, after: this.#after }, this.#key);
-    this.done += page.done.length;
+    // A function gets a signal as a request, so that its worker can refuse the value.
+    const until = performance.now() + VERDICT_WAIT_MS;
+    const done = [];
+    const refused = [...page.refused];
+    for (const one of page.done) {
+      const wait = `${Math.max(0, Math.round(until - performance.now()))}ms`;
+      const request = one.request && (await get(`requests/${one.request}`, { wait }));
+      try {
+        done.push({ ...one, ...(request && checkReceipt(request)) });
+      } catch (error) {
+        refused.push({ id: one.id, error: messageOf(error) });
+      }
+    }
+    this.done += done.length;
     this.skipped += page.skipped.length;
-    for (const { id, error } of page.refused) this.refusals.push(`#${id}: ${error}`);
-    for (const { id, warning } of page.done) if (warning) this.warnings.push(`#${id}: ${warning}`);
+    for (const { id, error } of refused) this.refusals.push(`#${id}: ${error}`);
+    for (const { id, warning } of done) if (warning) this.warnings.push(`#${id}: ${warning}`);
     this.#after = page.next;
     this.finished = page.next === null;
   }
@@ -195,8 +217,12 @@ function errorGroups(view, { count: total, groups }) {
   const state = view.get("state") || "failed";
   const rows = shown.map((/** @type {Row} */ { value, count: size }) =>
     h(
-      "a",
-      { class: "error-group", href: view.link({ state, error: value, after: null, groups: null }), "data-key": value },
+      value ? "a" : "div", // No filter selects an empty message.
+      {
+        class: "error-group",
+        href: value ? view.link({ state, error_group: value, after: null, groups: null }) : null,
+        "data-key": value,
+      },
       h("strong", {}, count(size)),
       h("code", { title: value }, errorSummary(value || "No message", 200)),
     ),

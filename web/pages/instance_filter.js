@@ -17,6 +17,7 @@ export const FILTERS = [
   "argument",
   "label",
   "error",
+  "error_group",
   "waiting",
   "queue",
   "build",
@@ -28,25 +29,18 @@ export const FILTERS = [
  * Turns "customer=4711, region=eu" into a JSON object. A comma that no name follows belongs to the value.
  * @param {string} text @returns {string} Empty if there is no label.
  */
-export function parseLabels(text) {
-  if (text.trim() === "") return "";
-  const pairs = text
-    .trimStart()
-    .split(/,\s*(?=[\w./:-]+=)/)
-    .map((label) => {
-      const at = label.indexOf("=");
-      if (at < 1) throw new ApiError(400, "Write a label as name=value, and separate several with commas.");
-      return [label.slice(0, at), label.slice(at + 1)];
-    });
-  if (new Set(pairs.map(([name]) => name)).size < pairs.length) throw new ApiError(400, "A label has only one value.");
-  return JSON.stringify(Object.fromEntries(pairs));
-}
+export const parseLabels = (text) => labelsJson(text.trim() ? text.trimStart().split(/,\s*(?=[\w./:-]+=)/) : []);
 
-/** @param {Record<string, string>} labels */
-export const formatLabels = (labels) =>
-  Object.entries(labels)
-    .map(([name, value]) => `${name}=${value}`)
-    .join(", ");
+/** @param {string[]} labels Each is NAME=VALUE. @returns {string} A JSON object, or empty if there is no label. */
+export function labelsJson(labels) {
+  const pairs = labels.map((label) => {
+    const at = label.indexOf("=");
+    if (at < 1) throw new ApiError(400, "Write each label as name=value.");
+    return [label.slice(0, at), label.slice(at + 1)];
+  });
+  if (new Set(pairs.map(([name]) => name)).size < pairs.length) throw new ApiError(400, "A label has only one value.");
+  return pairs.length > 0 ? JSON.stringify(Object.fromEntries(pairs)) : "";
+}
 
 /** Each label links to the instances that have it. @param {Record<string, string>} labels */
 export const labelChips = (labels) =>
@@ -63,6 +57,7 @@ export function filterOf(view) {
     process: view.get("process"),
     labels: parseLabels(view.get("label")),
     error: view.get("error"),
+    error_group: view.get("error_group"),
     waiting: view.get("waiting"),
     queue: view.get("queue"),
     build: view.get("build"),

@@ -1,5 +1,5 @@
 // The list of workflow instances, with filters.
-import { consistency, getAll, getPage, getRow, optional, seesValues } from "../lib/api.js";
+import { consistency, getAll, getPage, seesValues } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { capitalize, elapsed, errorSummary, shorten } from "../lib/format.js";
 import { entriesOf, withFileNames } from "../lib/json.js";
@@ -79,14 +79,16 @@ export const instancesTable = (instances, before) =>
     { key: ({ id }) => id, address: ({ id }) => href(["workflows", id]), before },
   );
 
-/** A number in the search box also finds the instance with that id. @param {View} view */
+/** A number in the search box also finds the instance with that id, if the other filters match it. @param {View} view */
 async function load(view) {
   const filters = { ...filterOf(view), after: view.get("after") };
   const id = filters.after === "" ? /^#?(\d{1,15})$/.exec(view.get("key").trim())?.[1] : undefined;
-  const [page, numbered] = await Promise.all([
+  const [page, upToId] = await Promise.all([
     getPage("instances", { ...filters, limit: PAGE_SIZE, brief: true }, ["args"]),
-    id === undefined ? undefined : optional(getRow("", `instances/${id}`, { brief: true }, ["args"])),
+    id &&
+      getPage("instances", { ...filters, key_contains: null, after: Number(id) + 1, limit: 1, brief: true }, ["args"]),
   ]);
+  const numbered = upToId && upToId.items.find((row) => row.id === Number(id));
   if (numbered) page.items = [numbered, ...page.items.filter((row) => row.id !== numbered.id)];
   await addBuilds(page.items);
   return page;
@@ -147,6 +149,7 @@ export function instancesPage(view) {
       seesValues() && ui.selectBox(view, "waiting", "Reason for waiting", REASONS, ["after"]),
       ui.selectBox(view, "within", "Started", PERIODS, ["after"]),
       addressed(view, () => [
+        removable("error_group", "Error: "),
         removable("queue", "Queue "),
         removable("build", "Build "),
         removable("forked_from", "Forks of #"),

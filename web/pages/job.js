@@ -1,5 +1,5 @@
 // One job: its rollout, tasks and their logs, or the runs of a schedule, and the actions that change it.
-import { get, getRow, hasLeader, optional, path, post, seesValues, sql } from "../lib/api.js";
+import { getPage, getRow, optional, path, post, seesValues, sql } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { settingsOf } from "../lib/flow.js";
 import { capitalize, count, elapsed, plural, timestamp, withoutColors } from "../lib/format.js";
@@ -13,6 +13,7 @@ import { loadDefinition } from "./definitions.js";
 import { buildNotices, buildPanel, builds, loadBuilds } from "./job_builds.js";
 import { taskPanel, tasks } from "./job_tasks.js";
 import { jobsTable, loadJobs, taskProgress } from "./jobs.js";
+import { whyWaiting } from "./node.js";
 import { problemRow } from "./problems.js";
 import { loadSchedule, pauseButton, scheduleButtons, skippedTimes } from "./schedules.js";
 
@@ -38,17 +39,19 @@ async function load(id) {
   const job = await loadJob(id);
   const active = job.finished_ms === null;
   const short = active && job.type !== "periodic" && job.running + job.completed < job.count;
-  const [rollout, schedule, waiting, buildRows, problems, pauses] = await Promise.all([
+  const [rollout, schedule, waiting, buildRows, problems, pauses, runs] = await Promise.all([
     active && ["service", "system", "worker"].includes(job.type)
       ? optional(getRow("", `jobs/${id}/rollout`))
       : undefined,
     active && job.type === "periodic" ? loadSchedule(job) : undefined,
-    short && hasLeader() ? optional(get(`jobs/${id}/explain`)) : undefined,
+    short || (active && job.type === "service") ? whyWaiting(id) : undefined,
     seesValues() ? loadBuilds(job) : [],
     job.problem ? sql(PROBLEM, job.problem, job.name) : [],
     isSteerable(job) ? optional(sql(PAUSE, id)) : undefined,
+    active && job.type === "periodic" ? getPage("jobs", { parent: id, active: true }) : undefined,
   ]);
-  return { job, rollout, schedule, waiting, buildRows, problems, paused: Boolean(schedule?.paused || pauses?.length) };
+  const paused = Boolean(schedule?.paused || pauses?.length);
+  return { job, rollout, schedule, waiting, buildRows, problems, paused, runs: runs?.items ?? [] };
 }
 
 /** @param {View} view @param {Row} job */
@@ -116,7 +119,9 @@ function startDialog(view, { id, name, version }) {
 }
 
 /** @param {View} view @param {Row} job */
-function retryDialog(view, { id, name, version, count: wanted, completed }) {
+function retryDialog(view, job) {
+  const { id, version, count: wanted, completed } = job;
+  const name = job.label ?? job.name;
   confirmAction(view, {
     title: `Retry ${name}?`,
     body: h(
@@ -135,14 +140,15 @@ function retryDialog(view, { id, name, version, count: wanted, completed }) {
 }
 
 /** @param {View} view @param {Awaited<ReturnType<typeof load>>} data */
-function actions(view, { job, rollout, schedule, buildRows, paused }) {
-  const { id, name, type, version, state, finished_ms } = job;
-  const isOwn = job.parent === null && job.instance === null;
+function actions(view, { job, rollout, schedule, buildRows, paused, runs }) {
+  const { id, type, version, state, finished_ms } = job;
+  const name = job.label ?? job.name;
+  const isStartable = job.parent === null && job.instance === null && !job.label;
   const isRetriable = type === "batch" && job.instance === null && job.completed < job.count;
   if (finished_ms !== null)
     return [
       isRetriable && ui.changeButton("Retry", "retry", () => retryDialog(view, job)),
-      isOwn && ui.changeButton("Start", "play", () => startDialog(view, job), "primary"),
+      isStartable && ui.changeButton("Start", "play", () => startDialog(view, job), "primary"),
     ];
   if (state === "stopping") return null;
   /** @param {string} verb @param {string} text @param {string} success */
@@ -155,7 +161,11 @@ function actions(view, { job, rollout, schedule, buildRows, paused }) {
       success: `${success} ${name}`,
       action: () => post(path`jobs/${id}/${verb}`),
     });
-  const stopText = type === "periodic" ? "No more runs are started." : "All of its tasks are stopped.";
+  const named = runs.length > 0 ? `: ${runs.map((run) => `#${run.id}`).join(", ")}` : "";
+  const stopText =
+    type === "periodic"
+      ? `No more runs are started, and any run in progress is stopped${named}. Pause lets such runs finish.`
+      : "All of its tasks are stopped.";
   return [
     ...scheduleButtons(view, job, schedule),
     isSteerable(job) && pauseButton(view, job, paused, paused ? "primary" : ""),
@@ -214,7 +224,7 @@ function summary(view, data) {
   const { job, rollout, schedule, waiting, buildRows, problems, paused } = data;
   const { id, name, version, type, state, error, parent, instance, ref, submitted_ms, started_ms, finished_ms } = job;
   const periodic = type === "periodic";
-  const usage = ui.linkButton("Show usage", "gauge", href(["usage"], { job: name }));
+  const usage = ui.linkButton("Show usage", "gauge", href(["usage"], { job: job.label ? `${name}#${id}` : name }));
   const settings = settingsOf(job.source ?? "");
   /** @type {[string, string]} */
   const list = periodic && seesValues() ? ["Schedules", href(["schedules"])] : ["Jobs", href(["jobs"])];
@@ -260,10 +270,10 @@ function summary(view, data) {
       ui.notice(job.verdict === "failed" ? "bad" : "waiting", `Verdict: ${job.verdict}`, job.verdict_reason),
     problems.length > 0 && ui.card(null, problems.map(problemRow)),
     buildNotices(view, buildRows),
-    waiting?.waiting > 0 &&
+    (waiting?.waiting > 0 || waiting?.reason) &&
       ui.notice(
         "waiting",
-        `${plural(waiting?.waiting, "task")} waiting`,
+        waiting?.waiting > 0 ? `${plural(waiting?.waiting, "task")} waiting` : "The job is waiting",
         paused ? "The job is paused. Its running tasks go on." : capitalize(waiting?.why ?? ""),
       ),
     rollout && !(rollout.kind === "start" && rollout.state === "completed") && rolloutCard(job, rollout),

@@ -5,7 +5,7 @@ import { capitalize } from "../lib/format.js";
 import { field, form } from "../components/dialog.js";
 import { command, notice } from "../components/widgets.js";
 
-/** @param {string | undefined} problem Why the last attempt failed. @param {() => void} onLogin */
+/** @param {string | undefined} problem Why the last login failed or ended. @param {() => void} onLogin */
 export function loginPage(problem, onLogin) {
   document.title = "Log in · clusterd";
   const input = h("input", { required: true, autocomplete: "off", spellcheck: "false" });
@@ -22,7 +22,7 @@ export function loginPage(problem, onLogin) {
       "section",
       { class: "card padded stack" },
       h("h1", {}, "Log in"),
-      problem && notice("bad", "Cannot log in", capitalize(problem)),
+      problem && notice("bad", "You are not logged in", capitalize(problem)),
       h("p", {}, "Run this command. It logs in this browser, and this page then continues by itself."),
       command("clusterctl ui"),
       h("hr"),

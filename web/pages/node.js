@@ -1,6 +1,7 @@
-// What a node still holds, and the button that drains it.
-import { get, hasLeader, isAdmin, optional, path, post } from "../lib/api.js";
+// What a node still holds, why its drain waits, and the button that drains it.
+import { get, hasLeader, isAdmin, optional, path, post, sql } from "../lib/api.js";
 import { h } from "../lib/dom.js";
+import { capitalize } from "../lib/format.js";
 import { href } from "../lib/view.js";
 import { confirmAction, field } from "../components/dialog.js";
 import { live } from "../components/live.js";
@@ -8,6 +9,29 @@ import * as ui from "../components/widgets.js";
 
 /** @typedef {import("../lib/api.js").Row} Row */
 /** @typedef {import("../lib/view.js").View} View */
+
+const DRAINING_SERVICES = `SELECT DISTINCT j.id, j.name, n.name AS node FROM node AS n
+  CROSS JOIN allocation AS a ON a.node = n.id AND a.finished_ms IS NULL CROSS JOIN job AS j ON j.id = a.job
+  WHERE n.drain = 'draining' AND j.type = 'service' AND ? IN ('', n.name) ORDER BY n.name, j.name`;
+
+/** Only the leader knows why the tasks of a job wait. @param {number} job @returns {Promise<Row | undefined>} */
+export const whyWaiting = async (job) => (hasLeader() ? optional(get(`jobs/${job}/explain`)) : undefined);
+
+/** Says what each service on a draining node waits for, as `clusterctl node drain` does. @param {View} view */
+export function drainNotices(view, name = "") {
+  const explain = async (/** @type {Row} */ row) => ({ ...row, ...(await whyWaiting(row.id)) });
+  // The rest of the page reports a node that does not respond.
+  const load = () =>
+    sql(DRAINING_SERVICES, name)
+      .then((rows) => Promise.all(rows.map(explain)))
+      .catch(() => []);
+  const notice = (/** @type {Row} */ { id, name, node, reason, waiting, in_backoff, why }) =>
+    Boolean(reason || waiting > in_backoff) &&
+    ui.notice("waiting", [`The drain of ${node} waits for `, ui.link(href(["jobs", id]), name)], capitalize(why));
+  const element = live(view, load, (rows) => rows.map(notice));
+  element.classList.add("if-any");
+  return element;
+}
 
 /** @param {any[]} items @param {(item: any) => string | HTMLElement} show */
 const list = (items, show) => (items.length > 0 ? items.map((item, i) => [i > 0 && ", ", show(item)]) : "None");
@@ -81,5 +105,5 @@ function holdingsCard(view, node) {
 /** Only the leader knows this, and only of a member. @param {View} view @param {string} name */
 export function nodeHoldings(view, name) {
   const load = async () => (hasLeader() ? optional(get(path`members/${name}/holdings`)) : undefined);
-  return live(view, load, (node) => node && holdingsCard(view, node));
+  return [drainNotices(view, name), live(view, load, (node) => node && holdingsCard(view, node))];
 }

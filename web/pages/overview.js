@@ -9,6 +9,7 @@ import { table } from "../components/table.js";
 import { badge, card, changeLink, clip, empty, muted, pageHeader } from "../components/widgets.js";
 import { loadActivity, rangeLinks, seriesOf } from "./activity.js";
 import { CALL_STATE } from "./instance_timeline.js";
+import { drainNotices } from "./node.js";
 import { problemRow } from "./problems.js";
 import { recentKills } from "./usage.js";
 
@@ -138,12 +139,18 @@ const PROBLEMS = `SELECT * FROM problem_record WHERE ended_ms IS NULL
   ORDER BY severity, since_ms DESC, kind, subject`;
 
 /**
- * The leader keeps the list. What keeps this node from following a leader can only come from the node itself.
- * @param {Row} status @param {Row[]} problems
+ * The leader keeps the list, and adds a failed node only after a delay. What keeps this node from following a leader can
+ * only come from the node itself.
+ * @param {{status: Row, members: Row[]}} cluster @param {Row[]} problems
  */
-function problemsCard({ node, ready, problem }, problems) {
+function problemsCard({ status: { node, ready, problem }, members }, problems) {
   const own = { kind: "node_problem", subject: node, severity: "critical", cause: problem, remedy: "" };
-  const all = /** @type {Row[]} */ ([...(problem && !ready ? [own] : []), ...problems]);
+  const kind = "node_unreachable";
+  const failed = members
+    .filter(({ state }) => state === "failed")
+    .filter(({ name }) => !problems.some((one) => one.kind === kind && one.subject === name))
+    .map(({ name }) => ({ kind, subject: name, severity: "critical", cause: "the node does not respond", remedy: "" }));
+  const all = /** @type {Row[]} */ ([...(problem && !ready ? [own] : []), ...failed, ...problems]);
   const known = all.filter((one) => one.acknowledged_until_ms > now());
   const rows = [...all.filter((one) => !known.includes(one)), ...known].map(problemRow);
   const total = [
@@ -161,11 +168,12 @@ export function overviewPage(view) {
   return [
     pageHeader("Overview", { actions: changeLink("Start workflow", href(["start"]), "primary") }),
     ...(seesValues() ? [recentKills(view)] : []),
+    drainNotices(view),
     live(view, load, ([cluster, rate, problems]) => [
       tiles(cluster),
       problems.length > 0
-        ? [problemsCard(cluster.status, problems), rateCard(view, rate)]
-        : h("div", { class: "columns wide-first" }, rateCard(view, rate), problemsCard(cluster.status, problems)),
+        ? [problemsCard(cluster, problems), rateCard(view, rate)]
+        : h("div", { class: "columns wide-first" }, rateCard(view, rate), problemsCard(cluster, problems)),
       card("Nodes", membersTable(cluster.members)),
     ]),
   ];

@@ -1,5 +1,5 @@
 // The administrator's partitions and quotas, which the page of the workload shows if there are any.
-import { get, optional, sql } from "../lib/api.js";
+import { get, hasLeader, optional, sql } from "../lib/api.js";
 import { bytes, count, duration } from "../lib/format.js";
 import { table } from "../components/table.js";
 import * as ui from "../components/widgets.js";
@@ -10,6 +10,9 @@ import * as ui from "../components/widgets.js";
 /** @typedef {{partitions: Row[], quotas: Row[]}} Policy */
 
 const ANY = "*";
+/** Only the leader knows what is reserved. */
+const STORED_QUOTAS = `SELECT owner, cpu / 1000.0 AS cpu, memory, gpus,
+  NULL AS reserved_cpu, NULL AS reserved_memory, NULL AS reserved_gpus FROM quota ORDER BY owner`;
 
 /** @param {string} title @param {string} name @param {Format} format @returns {Column} */
 const setting = (title, name, format) => [title, (row) => (row[name] === null ? "–" : format(row[name])), "number"];
@@ -44,7 +47,7 @@ const QUOTA_COLUMNS = [
 export async function loadPolicy() {
   const [partitions = [], quotas = []] = await Promise.all([
     optional(sql("SELECT * FROM partition ORDER BY name")),
-    optional(get("quotas")),
+    optional(hasLeader() ? get("quotas") : sql(STORED_QUOTAS)),
   ]);
   return { partitions, quotas };
 }

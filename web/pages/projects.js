@@ -1,5 +1,5 @@
 // The services of each project with its actions, and the routes and networks that lead to jobs.
-import { getAll, path, post, sql } from "../lib/api.js";
+import { consistency, getAll, path, post, sql } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { count, timestamp } from "../lib/format.js";
 import { href } from "../lib/view.js";
@@ -265,7 +265,7 @@ export const projectsPage = (view) => [
   ui.pageHeader("Projects"),
   live(
     view,
-    () => getAll("projects"),
+    () => getAll("projects", consistency()),
     (projects) =>
       projects.length > 0
         ? projects.map((project) =>

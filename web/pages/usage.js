@@ -4,7 +4,7 @@ import { h } from "../lib/dom.js";
 import { bytes, capitalize, count, duration, plural, shorten, sum, timestamp } from "../lib/format.js";
 import { href } from "../lib/view.js";
 import { barChart } from "../components/chart.js";
-import { addressed, dependent, live } from "../components/live.js";
+import { dependent, live, once } from "../components/live.js";
 import { table } from "../components/table.js";
 import * as ui from "../components/widgets.js";
 import { nodeHoldings } from "./node.js";
@@ -18,6 +18,7 @@ const REFRESH_MS = 10_000;
 const BARS_MIN = 12;
 const VERSIONS = `SELECT name, version, registered_ms FROM process WHERE name IN (SELECT value FROM json_each(?))
   ORDER BY registered_ms DESC`;
+const LABELS = "SELECT id, job_label FROM job WHERE id IN (SELECT value FROM json_each(?)) AND job_label IS NOT NULL";
 /** @type {[string, string][]} */
 const SPANS = [
   ["hour", "Hour"],
@@ -30,13 +31,30 @@ const cores = (value) => plural(Number(value.toFixed(3)), "core");
 /** @param {number} time */
 const minute = (time) => timestamp(time).slice(5, 16);
 
+/** The API names a personal job NAME#ID. @param {string} job */
+const idOf = (job) => job.split("#")[1];
+
+/** Returns a function that gives personal jobs their labels. @param {string[]} jobs */
+async function loadTitles(jobs) {
+  const ids = jobs.map(idOf).filter(Boolean).map(Number);
+  const rows = ids.length > 0 ? await sql(LABELS, JSON.stringify(ids)) : [];
+  const titles = new Map(rows.map(({ id, job_label }) => [String(id), `${job_label} #${id}`]));
+  return (/** @type {string} */ job) => titles.get(idOf(job)) ?? job;
+}
+
+/** @param {import("../lib/api.js").Query} query @returns {Promise<Row>} */
+async function loadUsage(query) {
+  const usage = await get("usage", query);
+  return { ...usage, titleOf: await loadTitles(usage.jobs.map((/** @type {Row} */ { job }) => job)) };
+}
+
 /**
  * The default is a day, or an hour for charts that have nothing older.
  * @param {View} view @param {string} [span] @returns {Promise<Row>}
  */
 async function load(view, span = view.get("span")) {
   const hours = span === "hour" ? 1 : span === "week" ? 168 : 24;
-  const usage = await get("usage", { job: view.get("job"), node: view.get("node"), span: `${hours}h` });
+  const usage = await loadUsage({ job: view.get("job"), node: view.get("node"), span: `${hours}h` });
   /** @type {Row[]} */
   const drawn = [...usage.nodes, ...usage.jobs].filter(({ points }) => points);
   const first = Math.min(
@@ -75,11 +93,11 @@ export function recentKills(view) {
       sum(killed, ({ kills }) => kills),
       "kill",
     );
-    const names = shorten(killed.map(({ job }) => job).join(", "), 80);
+    const names = shorten(killed.map(({ job }) => usage?.titleOf(job)).join(", "), 80);
     const link = ui.link(href(["usage"]), "Show usage");
     return killed.length > 0 && ui.notice("waiting", [`${total} for memory in the last day: ${names}. `, link]);
   };
-  const element = live(view, () => get("usage", { span: "24h" }).catch(() => null), line, 3 * REFRESH_MS);
+  const element = live(view, () => loadUsage({ span: "24h" }).catch(() => null), line, 3 * REFRESH_MS);
   element.classList.add("if-any");
   return element;
 }
@@ -93,7 +111,7 @@ function peaksCard(view, usage, kind) {
   const most = Math.max(...rows.map(({ memory }) => memory));
   /** @type {import("../components/table.js").Column[]} */
   const columns = [
-    [capitalize(kind), (row) => ui.clip(row[kind]), "narrow"],
+    [capitalize(kind), (row) => ui.clip(kind === "job" ? usage.titleOf(row.job) : row.node), "narrow"],
     [kind === "job" ? "Nodes" : ui.unseen("Node"), ({ job, node }) => job && ui.clip(node), "optional narrow"],
     ["Killed for memory", (row) => killText(usage, row), "fill wrap"],
     ["Memory", ({ memory }) => bytes(memory), "number"],
@@ -157,12 +175,12 @@ function charts({ drawn, first, versions, from }, ofJob) {
 
 /** @param {View} view */
 export function usagePage(view) {
-  const header = () => {
+  const header = (/** @type {(job: string) => string} */ titleOf) => {
     const [job, node] = [view.get("job"), view.get("node")];
     if (!job && !node) return ui.pageHeader("Usage", { note: "The CPU, memory and disk of each job and node" });
-    return ui.pageHeader(job || `Node ${node}`, {
+    return ui.pageHeader(titleOf(job) || `Node ${node}`, {
       parent: ["Usage", href(["usage"], { span: view.get("span") })],
-      actions: job && ui.linkButton("Show job", "job", href(["jobs", job])),
+      actions: job && ui.linkButton("Show job", "job", href(["jobs", idOf(job) ?? job])),
     });
   };
   const content = (/** @type {Row} */ usage) => [
@@ -179,5 +197,9 @@ export function usagePage(view) {
     ["job", "node"],
     (part) => !view.get("job") && view.get("node") && nodeHoldings(part, view.get("node")),
   );
-  return [addressed(view, header), holdings, live(view, () => load(view), content, REFRESH_MS)];
+  return [
+    dependent(view, ["job", "node", "span"], (part) => once(part, () => loadTitles([part.get("job")]), header)),
+    holdings,
+    live(view, () => load(view), content, REFRESH_MS),
+  ];
 }

@@ -6,6 +6,7 @@ import { href } from "../lib/view.js";
 import { addressed, live } from "../components/live.js";
 import { cursorPager, table } from "../components/table.js";
 import * as ui from "../components/widgets.js";
+import { drainNotices } from "./node.js";
 import { loadPolicy, policyCards } from "./policy.js";
 
 /** @typedef {import("../lib/api.js").Row} Row */
@@ -63,6 +64,7 @@ export const workloadPage = (view) => [
     addressed(view, () => ui.choiceLinks(view, "segments", "state", STATES, ["after"])),
     FILTERS.map(([name, label]) => ui.searchBox(view, name, label, ["after"])),
   ),
+  drainNotices(view),
   live(
     view,
     () =>
