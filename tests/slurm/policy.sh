@@ -92,6 +92,8 @@ has "the list has the use" "$(alice clusterctl quota list -o jsonl)" '"owner":"a
 same "others can use the nodes" "$(bob srun -c 3 id -un)" bob
 of a quota set alice --cpu 10
 until_true "a larger quota starts the array" shows "${array}_3" %T RUNNING
+alice scancel "$(field "${array}_3" %A)"
+until_true "one of its tasks is cancelled by its own number" shows "${array}_3" %T CANCELLED
 same "GPUs have their own reason" "$(field "$second" %r)" QOSMaxGRESPerUser
 of a quota set --everyone --gpus unset
 until_true "a removed limit starts that job" shows "$second" %T RUNNING
