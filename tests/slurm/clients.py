@@ -41,8 +41,10 @@ def snakemake():
 
 
 def gated_square(number):
+    from submitit import JobEnvironment
+
     subprocess.run(GATE, shell=True, check=True)
-    return number * number, os.environ["SLURM_JOB_ID"]
+    return number * number, JobEnvironment().job_id
 
 
 def dask():
