@@ -185,7 +185,7 @@ function actionsApplyToWhatWasSeen() {
 }
 
 function successMeansAnEffect() {
-  it("lists the functions that refuse the value of a bulk signal", async (t) => {
+  it("lists the functions that refuse the value of a signal, and takes a corrected one", async (t) => {
     const here = (name) => new URL(name, import.meta.url).pathname;
     const env = {
       ...process.env,
@@ -194,7 +194,7 @@ function successMeansAnEffect() {
     };
     const worker = spawn("python3", ["-B", here("worker.py")], { env, stdio: "ignore" });
     t.after(() => worker.kill("SIGTERM") && once(worker, "exit"));
-    await until("the declarations", async () => (await run("process", "list")).includes("Approval"));
+    await until("the declarations", async () => /Approval.*Offer/s.test(await run("process", "list")));
     const ids = [];
     for (const name of ["Approval", "Approval", "Gate"])
       ids.push(await run("workflow", "start", name, "--label", "desk=7"));
@@ -209,6 +209,16 @@ function successMeansAnEffect() {
     await input("Value").fill("true");
     await confirm("Signal 3 workflows");
     for (const id of ids) assert.equal(await run("workflow", "wait", id), "true");
+
+    const offer = await run("workflow", "start", "Offer");
+    await visit(`/workflows/${offer}`);
+    await button("Send it").click();
+    await input("Value").fill('"ten"');
+    await button("Send signal").click();
+    await shows("dialog [role=alert]", "did not take this signal");
+    await input("Value").fill("10");
+    await confirm("Send signal");
+    assert.equal(await run("workflow", "wait", offer), "10");
   });
 
   it("ends only its own login when it logs out", async () => {
@@ -281,6 +291,7 @@ export function describeRules(context) {
       ({ button, input, shows, confirm } = actionsOf(page));
       run = (...words) => cluster.run("a", ...words);
       open = (address) => page.goto(`${cluster.url("a")}/ui/#${address}`);
+      await button("Log out").waitFor();
       cluster.write("rules.flow", FLOW);
       await run("process", "register", "rules.flow");
       for (const label of ["align", "count"])

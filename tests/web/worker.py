@@ -35,5 +35,10 @@ async def approval(ctx: clusterd.Context) -> bool:
     return await ctx.signal("open", bool)
 
 
+@worker.workflow
+async def offer(ctx: clusterd.Context) -> int:
+    return await ctx.signal("amount", int)
+
+
 if __name__ == "__main__":
     worker.run()

@@ -58,6 +58,18 @@ export function checkReceipt({ state, error }) {
 }
 
 /**
+ * A function that refuses a value ends its wait, and begins an equal one. Returns the number of that next wait.
+ * @param {number} id @param {Row} awaited @param {number} ref The wait that has refused. @returns {Promise<number>}
+ */
+async function nextWait(id, { process, args }, ref) {
+  const { items } = await getPage(`instances/${id}/calls`, { kind: "signal", after: ref }, ["args"]);
+  // A wait for several names lists them in `args`.
+  const isEqual = (/** @type {Row} */ call) =>
+    call.process ? call.process === process && call.args === args : JSON.parse(call.args).includes(process);
+  return items.find(isEqual)?.ref ?? ref;
+}
+
+/**
  * The node checks a signal that has a declared type. That of a workflow function has none: only its worker can check
  * the value, and would drop a wrong one. So such a signal is sent as a request, which every wait for a signal also takes,
  * and which the worker refuses instead. Its name is typed in and its value is JSON, as for a very large workflow.
@@ -118,14 +130,17 @@ export async function signalDialog(view, { id, process, version }, awaited, asRe
   if (signals.length > 0) name.onchange = build;
   else name.oninput = () => hasAnswers !== isBool() && build();
   build();
+  let [ref, hasRefused] = [awaited?.ref, false];
   const action = async () => {
     const keyJson = keyed && key.value.trim() ? checkJson(key.value.trim(), "the key") : null;
     const isAwaited = name.value === awaited?.process && (!keyed || key.value === key.defaultValue);
-    const query = { key: keyJson, ref: isAwaited ? awaited?.ref : null };
     const body = value.read() ?? "";
+    if (awaited && hasRefused) [ref, hasRefused] = [await nextWait(id, awaited, ref), false];
+    const query = { key: keyJson, ref: isAwaited ? ref : null };
     if (!asRequest && !ofFunction) return post(path`instances/${id}/signals/${name.value}`, body, query);
     const route = path`instances/${id}/requests/${name.value}`;
     const request = await post(route, body, { ...query, wait: REPLY_WAIT }, undefined, ["value"]);
+    hasRefused = isAwaited && request.state === "refused";
     return asRequest ? showReply(request) : checkReceipt(request);
   };
   confirmAction(view, {
