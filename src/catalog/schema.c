@@ -44,6 +44,7 @@
 #include "catalog/schema13/policy.h"
 #include "catalog/schema13/programs.h"
 #include "catalog/schema13/retention.h"
+#include "catalog/schema13/start_rules.h"
 #include "catalog/schema13/step_warnings.h"
 #include "catalog/schema13/unpublished.h"
 #include "catalog/schema13/registrars.h"
@@ -554,6 +555,7 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	SCHEMA_13_STEP_WARNINGS
 	SCHEMA_13_VALUE_TYPES
 	SCHEMA_13_REGISTRARS
+	SCHEMA_13_START_RULES
 };
 
 const char *schema_migration(int version)

@@ -42,6 +42,9 @@ void command_add_mentions(const Log__Entry *command, struct file_ids *files)
 	case COMMAND_SIGNAL:
 		ADD(command->signal->name, command->signal->key, command->signal->value);
 		break;
+	case COMMAND_EMIT:
+		ADD(command->emit->key, command->emit->value);
+		break;
 	case COMMAND_CHUNKS:
 		for (size_t i = 0; i < command->chunks->n_batches; i++)
 			ADD(command->chunks->batches[i]->stream, command->chunks->batches[i]->values);

@@ -6,7 +6,7 @@
 
 /* clang-format off */
 static const char *const app_routes[] = {
-	"startWorkflow",      "signalWithStart",    "sendSignal",         "sendRequest",        "requestWithStart",
+	"startWorkflow",      "signalWithStart",    "sendSignal", "emitEvent",         "sendRequest",        "requestWithStart",
 	"getRequest",         "listRequests",       "cancelInstance",     "retryInstance",      "forkInstance",
 	"countInstances",     "bulkAction",         "listInstances",      "getInstance",        "listSignals",
 	"listCalls",          "countCalls",         "listHistory",        "readStepLogs",       "explainInstance",

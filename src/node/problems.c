@@ -16,6 +16,7 @@
 #include "node/jobs/jobs.h"
 #include "node/replication/replication.h"
 #include "workflow/registry/trust.h"
+#include "workflow/code/start_rules.h"
 
 #define LOOK_MS 1000
 #define LOOK_MIN_MS 100
@@ -64,12 +65,21 @@ static void take_failed_instance(void *context, const struct catalog_failures *i
 	buffer_finish(&obstacle);
 }
 
+static void note_handler(void *context, const struct definition *workflow)
+{
+	struct catalog_failures *failures = context;
+	if (workflow->rules != NULL && names_share_namespace(workflow->name, failures->name) &&
+	    slice_equal(workflow->rules->on_failure, name_short(failures->name)))
+		failures->is_handler = true;
+}
+
 /* There is no problem once all the failed instances have been retried or deleted. */
 static void take_failed_workflow(void *context, const struct catalog_failures *failures)
 {
 	struct look *look = context;
 	look->workflow = *failures;
-	if (look->code == 0 && rule_workflow_fails(failures) &&
+	registry_each_newest(machine_registry(look->node->machine), note_handler, &look->workflow);
+	if (look->code == 0 && rule_workflow_fails(&look->workflow) &&
 	    !slice_equal(failures->name, buffer_slice(&look->receiver)))
 		look->code = catalog_last_failed_instance(look->node->catalog, failures->name, take_failed_instance,
 		                                          look);

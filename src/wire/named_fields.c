@@ -37,6 +37,7 @@ static const struct named_field {
 	FIELD(retry, Retry, instance, INSTANCE),
 	FIELD(signal, Signal, instance, INSTANCE),
 	FIELD(signal, Signal, instance_key, TEXT),
+	FIELD(emit, Emit, name, NAME),
 	FIELD(await_reply, AwaitReply, request, REQUEST),
 	FIELD(set_queue_limit, SetQueueLimit, pattern, TEXT),
 	FIELD(pause_process, PauseProcess, name, NAME),

@@ -38,6 +38,7 @@
 	X(FIND_WAITING, READ, LEADER, READ, never, request_find_waiting, .in_namespace = true) \
 	X(MOVE_INSTANCE, WRITE, LEADER, WRITE, never, request_move_instance, .in_namespace = true) \
 	X(SIGNAL, WRITE, LEADER, WRITE, never, request_signal, .in_namespace = true) \
+	X(EMIT, WRITE, LEADER, WRITE, never, request_emit, .starts_work = true, .in_namespace = true) \
 	X(ASK, WRITE, LEADER, WRITE, ask_blocks, request_ask_instance, .in_namespace = true) \
 	X(START_EXTENDED, WRITE, LEADER, WRITE, start_blocks, request_start_extended, .starts_work = true, \
 	  .in_namespace = true) \

@@ -284,6 +284,10 @@ class Api(NodeTest):
         self.assertGreater(self.node.post("/v1/workflows/Approve/start?key=box&reuse_key=true")["id"], first["id"])
         self.assertTrue(first["started"])
 
+    def test_emit(self) -> None:
+        self.assertEqual(self.node.post("/v1/events/order.paid", {"key": 7, "value": 1}), {"started": 0, "woken": 0})
+        self.refused(400, "invalid", "POST", "/v1/events/no!")
+
     def test_files(self) -> None:
         content = os.urandom(2_500_000)
         value = self.node.post("/v1/files?name=a.bin", content)

@@ -84,6 +84,7 @@ const commands = {
     );
     return inTransaction("COMMIT", (outbox) => outbox.start(notes, {}, { key: "notes-traced" }), [{ client }]);
   },
+  event: () => inTransaction("COMMIT", (outbox) => outbox.emit("note.written", "hello", { key: 7 })),
   tables: () => database.createTables(),
   worker: () => worker.run(),
   relay: () => database.relay(new Client()),

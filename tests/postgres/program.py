@@ -136,6 +136,11 @@ def write_notes():
         outbox.signal(clusterd.Key("notes-é/1"), "note", "end")
 
 
+def write_event():
+    with psycopg.connect() as connection:
+        Outbox(connection).emit("note.written", "hello", key=7)
+
+
 class Traced(clusterd.Middleware):
     @contextlib.contextmanager
     def client(self, call):
@@ -158,7 +163,7 @@ commands = {
     "tables": database.create_tables, "worker": worker.run, "produce": produce, "notes": write_notes,
     "private": write_private, "relay": lambda: database.relay(clusterd.Client()),
     "both": lambda: (threading.Thread(target=commands["relay"], daemon=True).start(), worker.run()),
-    "stoppable": relay_until_input_ends, "traced": write_traced,
+    "stoppable": relay_until_input_ends, "traced": write_traced, "event": write_event,
     "prune": lambda seconds: print(database.prune(clusterd.Client(), seconds)),
 }
 commands[sys.argv[1]](*map(int, sys.argv[2:]))

@@ -158,6 +158,18 @@ def test_a_commit_without_a_standby_is_not_a_result(system, tmp_path):
     assert system.column("SELECT id FROM ledger") == [1]
 
 
+def test_an_event_passes_through_a_table_of_release_0_10(system):
+    system.connection.execute("""ALTER TABLE clusterd_outbox DROP CONSTRAINT clusterd_outbox_route,
+        ADD CHECK (path ~ '^/v1/(workflows|instances)/[^/?]+/(start|signals/[^/?]+)([?]|$)')""")
+    system.run("tables")
+    system.client.transport.write("POST", "/v1/declarations", b'{"workflows":[{"name":"Read","on":["note.written"]}]}')
+    system.run("event")
+    system.start("relay")
+    assert settled(system) == ["delivered"]
+    started = [row["args"] for row in system.client.instances(workflow="Read")]
+    assert started == [{"event": "note.written", "key": 7, "value": "hello"}]
+
+
 def test_late_commits_and_refusals(system):
     system.start_worker()
     system.start("relay", CLUSTERD_TOKEN=system.relay_token())

@@ -7,6 +7,7 @@ import "./scenario_generated.js";
 import "./scenario_promises.js";
 import "./scenario_values.js";
 import { programs } from "./scenario_programs.js";
+import { emitting } from "./scenario_rules.js";
 import { effect, persistent, range, step, worker } from "./scenario_steps.js";
 
 const square = worker.step("Square", ({ n }) => effect(`square-${n}`, n * n), persistent);
@@ -78,5 +79,6 @@ worker.workflow("Rounds", async (ctx, { left, total }) => {
   return ctx.restart({ left: left - 1, total });
 });
 
-if (process.argv[2]) console.log(JSON.stringify(await { ...programs, ...applications }[process.argv[2]]()));
+if (process.argv[2])
+  console.log(JSON.stringify(await { ...programs, ...applications, Emitting: emitting }[process.argv[2]]()));
 else await worker.run();

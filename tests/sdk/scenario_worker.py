@@ -8,6 +8,7 @@ import clusterd
 import scenario_applications
 import scenario_careless  # noqa: F401
 import scenario_generated  # noqa: F401
+import scenario_rules
 import scenario_values  # noqa: F401
 from scenario_programs import PROGRAMS
 from scenario_steps import effect, step, worker
@@ -102,6 +103,7 @@ async def rounds(ctx, left, total):
 
 
 if len(sys.argv) > 1:
-    print(json.dumps({**PROGRAMS, **scenario_applications.PROGRAMS}[sys.argv[1]]()))
+    programs = {**PROGRAMS, **scenario_applications.PROGRAMS, "Emitting": scenario_rules.emitting}
+    print(json.dumps(programs[sys.argv[1]]()))
 else:
     worker.run()

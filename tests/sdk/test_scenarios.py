@@ -31,6 +31,9 @@ SCENARIOS = {
     "Approval": ({}, ["timeout", "first", "second"]),
     "Saga": ({}, ["declined", "released hold-1"]),
     "Cancelled": ({}, "cancelled"),
+    "Handled": ({}, ["Doomed", "DoomedTask"]),
+    "Flowing": ({}, [[0, 2, 1], [1, 1], ["cancelled", 2], [2, 2], [1, 1]]),
+    "Announced": ({}, [1, 2, [2030, 2030], ["order.paid", 2030]]),
     "Rounds": ({"left": 5, "total": 0}, 15),
 }
 WORKFLOWS = {
@@ -48,6 +51,7 @@ PROGRAMS = {
     "Storage": [True, "precondition_failed", ["shop/a"], [True, True], False, "QUIET", [{"n": 2}]],
     "Jobs": ["completed", ["hi\n"], [], [["idle", 2]], "stopped"],
     "Deployment": [[["Wait"], ["Wait"]], {"doubled": 4}, 0, [True]],
+    "Emitting": [{"started": 0, "woken": 0}] * 2,
     "Kit": ["replaced", [60, 60], ["ask"], ["a", "b", "c"], "items: 3\n", True, "cancelled", {"items": ["d"]}, True],
 }
 

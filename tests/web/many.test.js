@@ -246,4 +246,22 @@ describe("many instances in the web UI", () => {
     assert.doesNotMatch(statements.join(), /pi_instance AS i CROSS JOIN/);
     await run("workflow", "terminate", String(nap));
   });
+
+  it("shows which event or failure started an instance, and why it waits", async () => {
+    const token = fs.readFileSync(join(cluster.directory, "a", "token"), "utf8").trim();
+    const post = async (path, body) => {
+      const request = { method: "POST", headers: { Authorization: `Bearer ${token}` }, body: JSON.stringify(body) };
+      return (await fetch(`${cluster.url("a")}/v1/${path}`, request)).json();
+    };
+    const ship = { name: "Ship", on: ["order.paid"], on_failure: "Alert", flow: { concurrency: 1 } };
+    await post("declarations", { workflows: [ship, { name: "Alert" }] });
+    const { id } = await post("workflows/Ship/start", {});
+    await post("events/order.paid", {});
+    await open(`/workflows/${id + 1}`);
+    await shows("main", /Started by the event\s*order\.paid/);
+    await shows("main", "The workflow declares a limit on its concurrency or rate.");
+    await post("workflows/Ship/start?deadline=1ms&wait=30s", {});
+    await open(`/workflows/${id + 3}`);
+    await shows("main", new RegExp(`Handles the failure of\\s*#${id + 2}`));
+  });
 });

@@ -135,7 +135,7 @@ function obstacle(view, { instance, explanation }) {
     return ui.notice(
       "waiting",
       "Waiting for its turn in the queue",
-      null,
+      queue.startsWith(`${instance.process}[`) ? "The workflow declares a limit on its concurrency or rate." : null,
       ui.linkButton("Show the queue", null, href(["workflows"], { queue }), "small"),
     );
   const own = explanation?.reasons.get(0);
@@ -191,6 +191,7 @@ function summary(view, data, inCode) {
   const { instance, calls, waits, signals, explanation, forks, moves } = data;
   const reasons = [...(explanation?.reasons.values() ?? [])];
   const { labels, deadline_ms, forked_from, keep_id } = instance;
+  const { "clusterd/event": event, "clusterd/failure-of": failed } = labels;
   const { id, key, process, version, state, phase, queue, parent, args, result, started_ms, finished_ms } = instance;
   const hasFiles = state === "completed" && result.includes('"sha256"');
   return [
@@ -204,6 +205,8 @@ function summary(view, data, inCode) {
       ...buildFacts(instance, moves),
       ["Key", key !== null && h("code", {}, key)],
       ["Parent", parent !== null && ui.link(href(["workflows", parent], { tab: "children" }), `#${parent}`)],
+      ["Started by the event", event !== undefined && h("code", {}, event)],
+      ["Handles the failure of", failed !== undefined && ui.link(href(["workflows", failed]), `#${failed}`)],
       ["Queue", queue !== null && ui.link(href(["workflows"], { queue }), h("code", {}, queue))],
       ["Labels", Object.keys(labels).length > 0 && h("span", { class: "names" }, labelChips(labels))],
       ["Fork of", forked_from !== null && ui.link(href(["workflows", forked_from]), `#${forked_from}`)],

@@ -107,6 +107,7 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
     waiting = _awaited(Client.waiting)
     published = _awaited(Client.published)
     signal = _awaited(Client.signal)
+    emit = _awaited(Client.emit)
     start_many = _awaited(Client.start_many)
     signal_with_start = _awaited(Client.signal_with_start)
     cancel = _awaited(Client.cancel)

@@ -11,15 +11,17 @@ import os
 import threading
 import uuid
 from typing import (
-    TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, Mapping, NoReturn, ParamSpec, Sequence, Type, TypeVar,
+    TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, Mapping, NoReturn, ParamSpec, Sequence, Type, TypeVar, Unpack,
     overload,
 )
 
 from .asyncio_private import running_loop
 from .attempt_context import function_variables
 from .calls import Call, current_call, running_call
+from .child_options import ChildOptions, child_members
 from .closures import Capture
 from .definitions import Arguments, Target, signal_type, target_of
+from .events import SIGNAL_PREFIX, Emitted, checked_event, event_members
 from .loop import dismiss, end_of, pass_on
 from .operations import Child, Pending, Wait, ask, message
 from .refusals import refuses
@@ -307,89 +309,74 @@ class Context:
 
     @overload
     def start(
-        self, workflow: Callable[[Context], Awaitable[T]], /, *, key: str | None = ..., queue: str | None = ...,
-        delay: Seconds | None = ..., priority: int | None = ..., detached: bool = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+        self, workflow: Callable[[Context], Awaitable[T]], /, **options: Unpack[ChildOptions]
     ) -> Child[T]:
         ...
 
     @overload
     def start(
-        self, workflow: Callable[[Context, A], Awaitable[T]], a: A, /, *, key: str | None = ...,
-        queue: str | None = ..., delay: Seconds | None = ..., priority: int | None = ..., detached: bool = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+        self, workflow: Callable[[Context, A], Awaitable[T]], a: A, /, **options: Unpack[ChildOptions]
     ) -> Child[T]:
         ...
 
     @overload
     def start(
-        self, workflow: Callable[[Context, A, B], Awaitable[T]], a: A, b: B, /, *, key: str | None = ...,
-        queue: str | None = ..., delay: Seconds | None = ..., priority: int | None = ..., detached: bool = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+        self, workflow: Callable[[Context, A, B], Awaitable[T]], a: A, b: B, /, **options: Unpack[ChildOptions]
     ) -> Child[T]:
         ...
 
     @overload
     def start(
-        self, workflow: Callable[[Context, A, B, C], Awaitable[T]], a: A, b: B, c: C, /, *, key: str | None = ...,
-        queue: str | None = ..., delay: Seconds | None = ..., priority: int | None = ..., detached: bool = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+        self, workflow: Callable[[Context, A, B, C], Awaitable[T]], a: A, b: B, c: C, /, **options: Unpack[ChildOptions]
     ) -> Child[T]:
         ...
 
     @overload
     def start(
-        self, workflow: Callable[..., Awaitable[T]], /, *, named: Arguments, key: str | None = ...,
-        queue: str | None = ..., delay: Seconds | None = ..., priority: int | None = ..., detached: bool = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+        self, workflow: Callable[..., Awaitable[T]], /, *, named: Arguments, **options: Unpack[ChildOptions]
     ) -> Child[T]:
         ...
 
     @overload
     def start(
-        self, workflow: str, args: Arguments | None = None, *, key: str | None = ..., queue: str | None = ...,
-        delay: Seconds | None = ..., priority: int | None = ..., detached: bool = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+        self, workflow: str, args: Arguments | None = None, **options: Unpack[ChildOptions]
     ) -> Child[Any]:
         ...
 
     @overload
     def start(
         self, workflow: Task[..., Coroutine[Any, Any, T]], /, *args: Any, named: Arguments | None = ...,
-        key: str | None = ..., queue: str | None = ..., delay: Seconds | None = ..., priority: int | None = ...,
-        detached: bool = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+        **options: Unpack[ChildOptions]
     ) -> Child[T]:
         ...
 
     @overload
     def start(
-        self, workflow: Task[..., T], /, *args: Any, named: Arguments | None = ...,
-        key: str | None = ..., queue: str | None = ..., delay: Seconds | None = ..., priority: int | None = ...,
-        detached: bool = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...
+        self, workflow: Task[..., T], /, *args: Any, named: Arguments | None = ..., **options: Unpack[ChildOptions]
     ) -> Child[T]:
         ...
 
     def start(
         self, workflow: Any, args: Any = ..., *more: Any, named: Arguments | None = None, key: str | None = None,
         queue: str | None = None, delay: Seconds | None = None, priority: int | None = None, detached: bool = False,
-        labels: Mapping[str, str] | None = None, deadline: Seconds | None = None,
+        labels: Mapping[str, str] | None = None, deadline: Seconds | None = None, **options: Any,
     ) -> Any:
-        """Starts a child instance. The arguments are as for Client.start.
+        """Starts a child instance. It takes the arguments and options of Client.start, except `signal`.
 
         Args:
-            key: If an instance has this key already, that one is awaited, and is never cancelled.
+            key: If an instance has this key already, that one is awaited, and is never cancelled. So is the instance
+                that takes the place of a skipped or debounced start.
             detached: The child goes on when this instance ends or is cancelled.
 
         Returns:
             A handle that can be awaited, signalled and cancelled.
         """
-        if not all(isinstance(text, (str, type(None))) for text in (key, queue)):
-            raise TypeError("the key and the queue of a child must be text")
-        return self._invoke(
-            "start", target_of(workflow, "workflow", (args, *more), named, self._refusals("start")), key=key,
-            queue=queue, delay_ms=optional_ms(delay), priority=priority, detached=bool(detached) or None,
-            labels=checked_labels(labels) if labels else None, deadline_ms=optional_ms(deadline),
+        members = child_members(
+            key=key, queue=queue, delay=delay, priority=priority, detached=detached, labels=labels, deadline=deadline,
+            **options,
         )
+        target = target_of(workflow, "workflow", (args, *more), named, self._refusals("start"))
+        return self._invoke("start", target, **members)
 
     def sleep(self, length: Seconds) -> Pending[None]:
         """Returns a durable timer for `length`, in seconds or as a timedelta. asyncio.sleep does the same."""
@@ -428,6 +415,28 @@ class Context:
         accepts = None if type is Any or self._execution.is_cluster_old else signal_type(type)
         members = {"key": to_json(key), "timeout_ms": optional_ms(timeout), "value_type": shown, "accepts": accepts}
         return self._issue("signal", name, type, **members)
+
+    @overload
+    def event(self, name: str, type: Type[T], *, key: Any = ..., timeout: Seconds | None = ...) -> Pending[T]:
+        ...
+
+    @overload
+    def event(self, name: str, type: object = ..., *, key: Any = ..., timeout: Seconds | None = ...) -> Pending[Any]:
+        ...
+
+    def event(self, name: str, type: Any = Any, *, key: Any = None, timeout: Seconds | None = None) -> Any:
+        """Waits for the next event with this name and key. Unlike a signal, an earlier one does not count.
+
+        The arguments are as for `signal`. A value that does not fit `type` is reported, and the wait goes on.
+        """
+        members = {"key": to_json(key), "timeout_ms": optional_ms(timeout)}
+        return self._issue("signal", SIGNAL_PREFIX + checked_event(name), type, **members)
+
+    def emit(self, name: str, value: Any = None, *, key: Any = None) -> Pending[Emitted]:
+        """Emits an event exactly once, as Client.emit does. The operation raises StepError if it is refused."""
+        signal = SIGNAL_PREFIX + checked_event(name)
+        members = event_members(name, value, key, refuses(self._execution, "send", signal))
+        return self._issue("send", signal, Emitted, **members)
 
     @overload
     def request(

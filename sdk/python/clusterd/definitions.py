@@ -173,8 +173,9 @@ class Definition:
         if not self.is_open:
             declared["parameters"] = self._members()
         settings = {name: value for name, value in self.settings.items() if name not in ("pinned", "move")}
-        if "schedule" in settings:
-            declared["schedule"] = settings.pop("schedule")
+        for name in "schedule", "flow", "on_failure", "on":
+            if name in settings:
+                declared[name] = settings.pop(name)
         if settings:
             declared["settings"] = settings
         return declared

@@ -22,7 +22,7 @@ class ClientCall:
     """A call of a client, before it is sent.
 
     Attributes:
-        operation: "start", "signal" or "request".
+        operation: "start", "signal", "request" or "emit".
         name: The name of the workflow, signal or request.
         headers: HTTP headers to send with it, which middleware may add to.
     """

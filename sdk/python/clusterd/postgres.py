@@ -63,7 +63,7 @@ CREATE TABLE IF NOT EXISTS clusterd_step (
     updated_at timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (workflow, step, key));
 CREATE TABLE IF NOT EXISTS clusterd_outbox (
     id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
-    path text NOT NULL CHECK (path ~ '^/v1/(workflows|instances)/[^/?]+/(start|signals/[^/?]+)([?]|$)'),
+    path text NOT NULL,
     body text NOT NULL, state text NOT NULL DEFAULT 'pending', error text, instance text,
     idempotency_key uuid NOT NULL DEFAULT gen_random_uuid(), marker text, receipt bigint,
     target text, horizon bigint, updated_at timestamptz NOT NULL DEFAULT now());
@@ -71,6 +71,12 @@ IF to_regclass('clusterd_outbox_open') IS NULL THEN
     CREATE INDEX clusterd_outbox_open ON clusterd_outbox (id) WHERE state IN ('pending', 'sending');
     CREATE INDEX clusterd_outbox_receipt ON clusterd_outbox (receipt) WHERE state = 'delivered';
     CREATE INDEX clusterd_outbox_target ON clusterd_outbox (target, id);
+END IF;
+IF NOT EXISTS (SELECT FROM pg_constraint
+    WHERE conrelid = 'clusterd_outbox'::regclass AND conname = 'clusterd_outbox_route')
+THEN ALTER TABLE clusterd_outbox DROP CONSTRAINT IF EXISTS clusterd_outbox_path_check,
+    ADD CONSTRAINT clusterd_outbox_route
+    CHECK (path ~ '^/v1/((workflows|instances)/[^/?]+/(start|signals/[^/?]+)|events/[^/?]+)([?]|$)');
 END IF;
 {JOB_COLUMN}
 {ADD_COLUMN.format("traceparent")}
@@ -522,8 +528,10 @@ def _deliver(connection: Any, client: Client, stop: threading.Event) -> bool:
 
 
 def _target(path: str) -> str | None:
-    """The instance that a row names: its id, or "key:" and its key."""
+    """The instance that a row names: its id, or "key:" and its key. For an event, it is "event:" and its name."""
     route, _, text = path.partition("?")
+    if route.startswith("/v1/events/"):
+        return "event:" + urllib.parse.unquote(route.split("/")[3])
     if route.startswith("/v1/instances/"):
         return urllib.parse.unquote(route.split("/")[3])
     key = dict(urllib.parse.parse_qsl(text)).get("key")
@@ -534,7 +542,7 @@ def _has_started(client: Client, path: str) -> bool:
     """Whether this is a start that has no effect, because an instance has its key."""
     route, _, text = path.partition("?")
     query = dict(urllib.parse.parse_qsl(text))
-    if route.split("/")[4] != "start" or "key" not in query or query.keys() & {"reuse_key", "debounce"}:
+    if route.split("/")[4:5] != ["start"] or "key" not in query or query.keys() & {"reuse_key", "debounce"}:
         return False
     try:
         return bool(client.instance(Key(query["key"])))
@@ -583,7 +591,7 @@ class _Recorder(Client):
                 raise TypeError(f"the outbox stores only a trace context, but a middleware has set the header {other}")
             self.row = path, Coder(self._codec).seal_request(path, body).decode()  # The relay stores large values.
             self.row += (headers["traceparent"],) if "traceparent" in headers else ()
-        return {"id": 0}
+        return {"id": 0, "started": 0, "woken": 0}
 
 
 class Outbox(Generic[T]):
@@ -622,3 +630,7 @@ class Outbox(Generic[T]):
     def signal(self, instance: Instance, name: str, value: Any = None, *, key: Any = None) -> T:
         """Takes the arguments of Client.signal."""
         return self._write(lambda client: client.signal(instance, name, value, key=key))
+
+    def emit(self, name: str, value: Any = None, *, key: Any = None) -> T:
+        """Takes the arguments of Client.emit."""
+        return self._write(lambda client: client.emit(name, value, key=key))

@@ -9,7 +9,7 @@ import gc
 import inspect
 import multiprocessing
 import os
-from typing import TYPE_CHECKING, Any, Awaitable, Callable, Literal, NamedTuple, Sequence, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Awaitable, Callable, Literal, NamedTuple, Sequence, TypeVar, Unpack, overload
 
 from . import logs, replaying, retirement, signals
 from .attempt_context import share_decimals
@@ -24,6 +24,7 @@ from .middleware import Middleware, checked
 from .poller import Poller
 from .pool import PoolServer
 from .processes.program import Loader, loader_of
+from .start_rules import StartRules, rule_members, trigger_members
 from .step_loop import StepLoop, serve_beside
 from .step_threads import separate_threads
 from .threads import in_thread, notify
@@ -148,13 +149,13 @@ class Worker:
     def workflow(
         self, target: str | None = None, /, *, name: str | None = ...,
         schedule: str | Schedule | None = ..., pinned: bool = ...,
-        move: Literal["automatic", "never"] | None = ...,
+        move: Literal["automatic", "never"] | None = ..., **rules: Unpack[StartRules],
     ) -> Callable[[Workflow], Workflow]:
         ...
 
     def workflow(
         self, target: Any = None, /, *, schedule: str | Schedule | None = None, pinned: bool = False,
-        move: Literal["automatic", "never"] | None = None, name: str | None = None,
+        move: Literal["automatic", "never"] | None = None, name: str | None = None, **rules: Unpack[StartRules],
     ) -> Any:
         """A decorator that makes an async function a workflow. Its first parameter is the Context.
 
@@ -172,6 +173,15 @@ class Worker:
             pinned: In a worker job, not even a retry or `workflow move` takes an instance off its build.
             move: Whether the instances of older builds move to this one if it can replay them. It overrides the job's
                 setting. With "automatic", this code must understand the results that the older code recorded.
+            limit_by: The name of a parameter. The next five options then apply to each of its values.
+            concurrency: The most instances that may run at a time. Those with a higher priority begin first.
+            rate: The most instances that may begin in a period, such as "10/m".
+            debounce: Begin when no start has come for this long, with the arguments of the last one.
+            debounce_max: But at most this long after the first one. Default: ten times `debounce`.
+            when_busy: While an instance has not finished, "skip" a start, or let it "replace" that instance.
+            on_failure: A workflow or task that each failure starts. It gets those of the arguments `instance`,
+                `workflow`, `key`, `args` and `error` for which it has parameters.
+            on: The names of events that start it. It gets `event`, `key` and `value` in the same way.
 
         Raises:
             TypeError: The function is not async, or has parameters without names.
@@ -179,7 +189,7 @@ class Worker:
         """
         if move not in (None, "automatic", "never") or (pinned and move == "automatic"):
             raise ValueError(f'move must be "never", or "automatic" for a workflow that is not pinned, not {move!r}')
-        settings = {**_scheduled(schedule), "pinned": pinned or None, "move": move}
+        settings = {**_scheduled(schedule), **rule_members(rules), "pinned": pinned or None, "move": move}
         return self._decorate("workflow", target, name, settings)
 
     @overload
@@ -240,12 +250,14 @@ class Worker:
     ) -> Any:
         """A decorator for a step that can also be started like a workflow: `client.start(send_mail, user)`.
 
-        It takes the settings of `step`, and a `schedule` as `workflow` does.
+        It takes the settings of `step`, and `schedule`, `on_failure` and `on` as `workflow` does.
         """
+        triggers = trigger_members(settings.pop("on_failure", None), settings.pop("on", None))
         known = inspect.signature(_step_settings).parameters
         if unknown := [each for each in settings if each not in known]:
-            raise TypeError(f"a task has no setting {unknown[0]!r}; it takes name, schedule, {', '.join(known)}")
-        return self._decorate("task", target, name, {**_step_settings(**settings), **_scheduled(schedule)})
+            names = ", ".join(["name", "schedule", *known, *triggers])
+            raise TypeError(f"a task has no setting {unknown[0]!r}; it takes {names}")
+        return self._decorate("task", target, name, {**_step_settings(**settings), **_scheduled(schedule), **triggers})
 
     @overload
     def process(self, target: str | None = None, /, *, name: str | None = ...) -> Callable[[Function], Function]:

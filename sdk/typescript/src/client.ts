@@ -7,6 +7,7 @@ import { Coder, type Codec } from "./coding.js";
 import { checkOptions, integerIn, nameOf, type Arguments, type Workflow } from "./definitions.js";
 import { findCluster, findTestNode } from "./discovery.js";
 import { ApiError, ClusterdError, isAbsent, TimeoutError, WorkflowError } from "./errors.js";
+import { checkEvent, eventMembers, type Emitted } from "./events.js";
 import { callService, Store, type RpcOptions } from "./extensions.js";
 import { follow } from "./follow.js";
 import { Jobs, type JobChange } from "./jobs.js";
@@ -264,9 +265,14 @@ export class Client extends Transfers {
     return this.#signal<{ id: number; started: boolean }>(options.signal, { path, body }, options.idempotencyKey);
   }
 
-  #signal<T>(name: string, request: Omit<Request, "method">, idempotencyKey: string | undefined): Promise<T> {
-    return this.#wrap("signal", name, (headers) =>
-      this.#write({ method: "POST", ...request, headers: { ...headers, ...idempotency(idempotencyKey) } }),
+  #signal<T>(
+    name: string,
+    request: Omit<Request, "method">,
+    once?: string,
+    op: "signal" | "emit" = "signal",
+  ): Promise<T> {
+    return this.#wrap(op, name, (headers) =>
+      this.#write({ method: "POST", ...request, headers: { ...headers, ...idempotency(once) } }),
     );
   }
 
@@ -391,11 +397,15 @@ export class Client extends Transfers {
    */
   async signal(instance: InstanceId, name: string, value: unknown = null, options: SignalOptions = {}): Promise<void> {
     const [body, form] = bodyOf("value", pack(value, "the signal"));
-    const path = withQuery(route`/v1/instances/${idOf(instance)}/signals/${name}`, {
-      key: signalKey(options.key),
-      ...form,
-    });
+    const query = { key: signalKey(options.key), ...form };
+    const path = withQuery(route`/v1/instances/${idOf(instance)}/signals/${name}`, query);
     await this.#signal(name, { path, body }, options.idempotencyKey);
+  }
+
+  /** Starts every workflow that declares this event with `on`, and wakes every open wait with its name and key, atomically. */
+  async emit(name: string, value: unknown = null, options: SignalOptions = {}): Promise<Emitted> {
+    const request = { path: route`/v1/events/${checkEvent(name)}`, body: `{${eventMembers(value, options.key)}}` };
+    return this.#signal(name, request, options.idempotencyKey, "emit");
   }
 
   /**

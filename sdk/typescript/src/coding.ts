@@ -24,7 +24,7 @@ const EXPOSED_LINK =
   "pass the link in a separate, small value";
 const TYPES = ["types", "args_types"]; // They are encrypted like values, but never go into a file.
 const ROUTE = /^\/v1\/(?:(workflows)\/[^/?]+\/start|(instances)\/[^/?]+\/(?:signals|requests)\/[^/?]+)(?:\?|$)/;
-const ROUTE_WITH_VALUES = /^\/v1\/(?:workflows\/|bulk\/signal|schedules\/)/;
+const ROUTE_WITH_VALUES = /^\/v1\/(?:workflows\/|events\/|bulk\/signal|schedules\/)/;
 
 /** Encrypts values. `encode` must give equal bytes for equal input, and begin with 4 that identify the key. */
 export interface Codec {

@@ -31,6 +31,7 @@ export {
   WorkflowError,
 } from "./errors.js";
 export type { Cause } from "./errors.js";
+export type { Emitted } from "./events.js";
 export type { FileOptions, FileValue } from "./files.js";
 export type { RpcOptions, Store, StoreOptions } from "./extensions.js";
 export type { JobChange, JobId, Jobs } from "./jobs.js";
@@ -52,6 +53,7 @@ export type {
 } from "./options.js";
 export type { Stream } from "./outbox.js";
 export * from "./records.js";
+export type { FailedInstance } from "./start-rules.js";
 export type { Json } from "./values.js";
 export type { WatchOptions } from "./watches.js";
 export { Worker } from "./worker.js";

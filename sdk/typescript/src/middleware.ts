@@ -27,7 +27,7 @@ export type Proceed = () => Promise<unknown>;
 
 /** A call of the client that is about to be sent. */
 export interface ClientCall {
-  readonly operation: "start" | "signal" | "request";
+  readonly operation: "start" | "signal" | "request" | "emit";
   /** The name of the workflow, the signal or the request. */
   readonly name: string;
   /** More HTTP headers, which a middleware may set before it proceeds. */

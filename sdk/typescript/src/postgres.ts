@@ -39,7 +39,7 @@ CREATE TABLE IF NOT EXISTS clusterd_step (
     updated_at timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (workflow, step, key));
 CREATE TABLE IF NOT EXISTS clusterd_outbox (
     id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
-    path text NOT NULL CHECK (path ~ '^/v1/(workflows|instances)/[^/?]+/(start|signals/[^/?]+)([?]|$)'),
+    path text NOT NULL,
     body text NOT NULL, state text NOT NULL DEFAULT 'pending', error text, instance text,
     idempotency_key uuid NOT NULL DEFAULT gen_random_uuid(), marker text, receipt bigint,
     target text, horizon bigint, updated_at timestamptz NOT NULL DEFAULT now());
@@ -47,6 +47,12 @@ IF to_regclass('clusterd_outbox_open') IS NULL THEN
     CREATE INDEX clusterd_outbox_open ON clusterd_outbox (id) WHERE state IN ('pending', 'sending');
     CREATE INDEX clusterd_outbox_receipt ON clusterd_outbox (receipt) WHERE state = 'delivered';
     CREATE INDEX clusterd_outbox_target ON clusterd_outbox (target, id);
+END IF;
+IF NOT EXISTS (SELECT FROM pg_constraint
+    WHERE conrelid = 'clusterd_outbox'::regclass AND conname = 'clusterd_outbox_route')
+THEN ALTER TABLE clusterd_outbox DROP CONSTRAINT IF EXISTS clusterd_outbox_path_check,
+    ADD CONSTRAINT clusterd_outbox_route
+    CHECK (path ~ '^/v1/((workflows|instances)/[^/?]+/(start|signals/[^/?]+)|events/[^/?]+)([?]|$)');
 END IF;
 ${JOB_COLUMN}
 ${addColumn("traceparent")}
@@ -449,6 +455,7 @@ function ownKey(client: RelayClient, name: string): string {
 /** The instance that a row names: its id, or "key:" and its key. */
 function targetOf(path: string): string | null {
   const [route, text] = path.split("?");
+  if (path.startsWith("/v1/events/")) return `event:${decodeURIComponent(route!.split("/")[3]!)}`;
   if (path.startsWith("/v1/instances/")) return decodeURIComponent(route!.split("/")[3]!);
   const key = new URLSearchParams(text).get("key");
   return key ? `key:${key}` : null;
@@ -529,6 +536,10 @@ export class Outbox {
 
   signal(instance: InstanceId, name: string, value?: unknown, options?: { key?: unknown }): Promise<void> {
     return this.#recorder.signal(instance, name, value, options);
+  }
+
+  async emit(name: string, value?: unknown, options?: { key?: unknown }): Promise<void> {
+    await this.#recorder.emit(name, value, options);
   }
 
   async signalWithStart<Args = object>(

@@ -47,7 +47,8 @@ export const SIGNATURES = {
   client: {
     start: [3, ...START, "reuseKey"], run: [3, ...START, "reuseKey", ...WAIT], startMany: 3, wait: [2, ...WAIT],
     signalWithStart: [3, ...START, "signal", "value", "signalKey", "redeliver", "idempotencyKey"],
-    signal: [4, "key", "idempotencyKey"], request: 4, stream: 3, link: 2, startLink: 2, revokeLinks: 1,
+    signal: [4, "key", "idempotencyKey"], emit: [3, "key", "idempotencyKey"],
+    request: 4, stream: 3, link: 2, startLink: 2, revokeLinks: 1,
     instance: 1, list: [1, ...FILTERS], instances: 1, count: 1, bulk: 3, workers: 0, calls: 1, history: 1,
     logs: [2, "ref"], published: 1, waiting: 1, events: [1, "instance", "after", "types"],
     cancel: 1, terminate: 1, pause: 1, resume: 1, retry: 2, move: 2, fork: 2, deleteInstance: 1,
@@ -69,7 +70,7 @@ export const SIGNATURES = {
   ctx: {
     run: 3, call: 2, start: 3, link: 2, send: 4, ask: 4, wait: 1, sleep: 1, sleepUntil: 1, signal: 2, request: 2,
     race: 1, shield: 1, now: 0, random: 0, uuid: 0, publish: 2, label: 2, stream: 1, log: Infinity, changed: 1,
-    restart: 1,
+    restart: 1, event: 2, emit: 3,
   },
   operation: { cancel: 0 },
   child: { cancel: 0, stop: 0, id: 0, signal: [3, "key"], ask: 3 },
@@ -83,7 +84,7 @@ export const SIGNATURES = {
   instance: { signal: [3, "key", "delayMs"], request: [3, "key"], stream: 1, cancel: [1, "delayMs"], result: 0 },
   node: { serve: 1, stop: 1 }, // `stop` is made for hooks such as `after`, which pass their context.
   database: { createTables: 0, transact: [2, "key", "isolation", "orm"], relay: [2, "signal"], prune: 2 },
-  outbox: { start: 3, signal: 4, signalWithStart: 3 },
+  outbox: { start: 3, signal: 4, signalWithStart: 3, emit: 3 },
 } as const satisfies Record<string, Record<string, Signature>>;
 
 type Owner = keyof typeof SIGNATURES;

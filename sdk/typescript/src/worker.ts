@@ -30,6 +30,7 @@ import type { Definition } from "./records.js";
 import { Reporter } from "./reporting.js";
 import { checkLimits, exitSoon, type Limits } from "./retirement.js";
 import { checkCall, checkMethods } from "./signatures.js";
+import { FLOW_CONTROL, flowMembers, triggerMembers, TRIGGERS, type FlowControl, type Triggers } from "./start-rules.js";
 import { catchStrayErrors } from "./strays.js";
 import { setTimeout, sleep, steadyNow } from "./timers.js";
 import { backoff, readJson } from "./transport.js";
@@ -48,6 +49,7 @@ const STEP_SETTINGS = {
   concurrency: "concurrency",
 } as const;
 const STEP_OPTIONS = [...Object.keys(STEP_SETTINGS), "jitter", "rate", "limitBy", "schema", "parameters", "result"];
+const WORKFLOW_OPTIONS = ["schema", "parameters", "result", "schedule", "pinned", "move", ...FLOW_CONTROL, ...TRIGGERS];
 
 export interface WorkerOptions extends Limits {
   /** The default is `new Client()`. */
@@ -68,7 +70,7 @@ export interface ProcessOptions {
   parameters?: string[];
 }
 
-interface WorkflowOptions extends Declared {
+interface WorkflowOptions extends Declared, FlowControl, Triggers {
   /** Starts the workflow without arguments at these times: a cron expression such as "0 3 * * *", or one with settings. */
   schedule?: string | Schedule;
   /** In a worker job, not even a retry or `workflow move` takes an instance off its build. */
@@ -81,7 +83,7 @@ interface WorkflowOptions extends Declared {
 }
 
 type StepOptions = StepSettings & Declared;
-type TaskOptions = StepOptions & Pick<WorkflowOptions, "schedule">;
+type TaskOptions = StepOptions & Triggers & Pick<WorkflowOptions, "schedule">;
 
 /** The functions of a worker. */
 export interface Functions {
@@ -237,7 +239,7 @@ export class Worker {
 
   /**
    * Declares a step that can also be started like a workflow: `client.start(sendMail, { user })`.
-   * @param options The settings of `step`, and `schedule` as for `workflow`.
+   * @param options The settings of `step`, and `schedule`, `onFailure` and `on` as for `workflow`.
    */
   task<Input, Args, Result>(
     name: string,
@@ -250,8 +252,11 @@ export class Worker {
     options?: TaskOptions & { schema?: undefined },
   ): Task<Args, Awaited<Result>>;
   task(name: string, body: StepFunction<unknown, unknown>, options: TaskOptions & { schema?: Schema } = {}): Task {
-    const { schedule, ...settings } = options;
-    const declared = { schedule: schedule === undefined ? undefined : scheduleMembers(schedule) };
+    const { schedule, onFailure, on, ...settings } = options;
+    const declared = {
+      schedule: schedule === undefined ? undefined : scheduleMembers(schedule),
+      ...triggerMembers({ onFailure, on }),
+    };
     this.step(name, body, settings as StepSettings);
     this.functions.tasks.set(name, declared);
     return { kind: "task", name };
@@ -280,14 +285,15 @@ export class Worker {
     body: WorkflowFunction<unknown, unknown>,
     options: WorkflowOptions & { schema?: Schema } = {},
   ): Workflow {
-    checkOptions("worker.workflow()", options, ["schema", "parameters", "result", "schedule", "pinned", "move"]);
+    checkOptions("worker.workflow()", options, WORKFLOW_OPTIONS);
     const { move } = options;
     if (![undefined, "automatic", "never"].includes(move) || (options.pinned && move === "automatic"))
       throw new TypeError(`move must be "never", or "automatic" for a workflow that is not pinned, not ${move}`);
     const schedule = options.schedule === undefined ? undefined : scheduleMembers(options.schedule);
+    const rules = { ...triggerMembers(options), flow: flowMembers(options) };
     this.#offer({ name, workflow: true }, body);
     this.functions.workflows.set(name, { body, schema: options.schema, middleware: this.functions.middleware });
-    this.#declarations.push({ name, parameters: options.parameters, result: options.result, schedule });
+    this.#declarations.push({ name, parameters: options.parameters, result: options.result, schedule, ...rules });
     if (options.pinned) this.#pinned.push(name);
     if (move) this.#moves.set(name, move);
     return { kind: "workflow", name };

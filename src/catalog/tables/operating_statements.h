@@ -4,6 +4,7 @@
 #define CLUSTERD_CATALOG_OPERATING_STATEMENTS_H
 
 #include "catalog/fork_queries.h"
+#include "catalog/tables/partial_indexes.h"
 
 #define SQL_HAS_GIVEN_UP "state IN ('failed', 'cancelled', 'stuck')"
 
@@ -59,6 +60,19 @@
 	X(STATEMENT_QUEUE_LIMIT_COUNT, "SELECT count(*) FROM queue_limit") \
 	X(STATEMENT_QUEUE_FRONT, "SELECT instance FROM queue_entry WHERE queue = ?1 ORDER BY position LIMIT ?2") \
 	X(STATEMENT_QUEUE_FROM, "SELECT queue FROM queue_entry WHERE queue >= ?1 ORDER BY queue LIMIT 1") \
+	X(STATEMENT_QUEUE_PLACE, "INSERT OR REPLACE INTO queue_entry (instance, queue, position) VALUES (?1, ?2, ?3)") \
+	X(STATEMENT_QUEUE_POSITION, "SELECT position FROM queue_entry WHERE instance = ?1") \
+	X(STATEMENT_QUEUE_COUNT, "SELECT count(*) FROM queue_entry WHERE queue = ?1 AND position < ?2") \
+	X(STATEMENT_QUEUE_NEXT, "SELECT instance FROM queue_entry WHERE queue = ?1 AND position >= ?2 AND position < ?3" \
+	  " ORDER BY position LIMIT 1") \
+	X(STATEMENT_QUEUE_LAST, "SELECT instance FROM queue_entry WHERE queue = ?1 ORDER BY position DESC LIMIT 1") \
+	X(STATEMENT_QUEUE_OLDER, "SELECT max(instance) FROM queue_entry INDEXED BY queue_entry_order" \
+	  " WHERE queue = ?1 AND instance < ?2") \
+	X(STATEMENT_QUEUE_RATE, "SELECT iif(sum(starts) >= ?4, min(time_ms), 0) FROM rate_value_window" \
+	  " INDEXED BY rate_value_window_queue WHERE process = ?1 AND " SQL_IS_RATE_OF_QUEUE " AND value = ?2 AND time_ms > ?3") \
+	X(STATEMENT_EVENT_WAITS, "SELECT c.instance FROM (SELECT instance FROM pi_call INDEXED BY pi_call_event" \
+	  " WHERE process = ?1 AND args = ?2 AND " SQL_IS_EVENT_WAIT ") AS c CROSS JOIN pi_instance AS i ON i.id = c.instance" \
+	  " WHERE substr(i.process, 1, instr(i.process, '~')) = ?3 ORDER BY c.instance LIMIT ?4") \
 	X(STATEMENT_ACTIVITY_ADD, "INSERT INTO workflow_activity VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)" \
 	  " ON CONFLICT (minute_ms, process) DO UPDATE SET started = started + ?3, retried = retried + ?4," \
 	  " completed = completed + ?5, failed = failed + ?6, cancelled = cancelled + ?7, total_ms = total_ms + ?8," \

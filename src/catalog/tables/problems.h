@@ -113,6 +113,7 @@ struct catalog_failures {
 	uint64_t id; /* of the last instance or job that has failed */
 	struct slice error;
 	uint64_t failed, retried, completed;
+	bool is_handler; /* The caller sets this if `on_failure` names the workflow. */
 };
 typedef void catalog_failures_visitor(void *context, const struct catalog_failures *failures);
 

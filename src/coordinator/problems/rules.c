@@ -26,7 +26,7 @@ static const char *summary_of(struct problem_list *list, struct slice error)
 bool rule_workflow_fails(const struct catalog_failures *failures)
 {
 	uint64_t failed = failures->failed > failures->retried ? failures->failed - failures->retried : 0;
-	return 10 * failed > failed + failures->completed;
+	return failures->is_handler ? failed != 0 : 10 * failed > failed + failures->completed;
 }
 
 void rule_workflow(struct problem_list *list, const struct catalog_failures *failures, bool can_retry)

@@ -15,6 +15,7 @@
 #include "coordinator/state/cluster/store_replicas.h"
 #include "coordinator/state/instances/chunks.h"
 #include "coordinator/state/instances/cleanup.h"
+#include "coordinator/state/instances/emitting.h"
 #include "coordinator/state/instances/fork.h"
 #include "coordinator/state/instances/paused_processes.h"
 #include "coordinator/state/instances/queues.h"
@@ -218,6 +219,8 @@ int command_execute(struct machine *machine, const Log__Entry *command, struct a
 	case COMMAND_FORK:
 	case COMMAND_PAUSE_PROCESS:
 		return execute_operation(machine, command, ret_answer, error);
+	case COMMAND_EMIT:
+		return apply_emit(machine, command, ret_answer, error);
 	case COMMAND_SIGNAL:
 		return apply_signal_or_warn(machine, command, ret_answer, error);
 	case COMMAND_QUEUE_LIMIT:

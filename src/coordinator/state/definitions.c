@@ -3,6 +3,7 @@
 #include "base/arena.h"
 #include "base/json.h"
 #include "base/memory.h"
+#include "coordinator/state/instances/queues.h"
 #include "coordinator/state/instances/reuse.h"
 #include "coordinator/state/jobs/job_files.h"
 #include "coordinator/state/jobs/service_settings.h"
@@ -112,6 +113,8 @@ static int store_unit(struct machine *machine, const Log__Entry *command, const 
 			code = service_settings_store(machine->catalog, definition, machine->version);
 		if (registration->entries[i].is_new && code == 0 && machine->version >= FEATURE_REFERENCES)
 			code = references_store(machine->catalog, definition, machine->version);
+		if (registration->entries[i].is_new && code == 0)
+			code = queues_follow_declaration(machine, definition);
 	}
 	effect_add(machine, EFFECT_REGISTERED, 0);
 	return code;

@@ -1,9 +1,12 @@
 /* The routes that start workflows, change their instances and show them. */
 #include "http/routes/instance_filter.h"
 #include "queries/workflows.h"
+#include "records/start_warning.h"
 #include "records/version.h"
 #include "wire/instance_action_table.h"
 #include "wire/start.h"
+
+#include <stdio.h>
 
 /* The columns of a list with the parameter `brief`, which leaves out large values. */
 #define SHORT(column) "iif(length(" column ") > 2000, NULL, " column ") AS " column
@@ -79,6 +82,8 @@ static void end_outcome(struct exchange *exchange)
 {
 	if (exchange->warning != NULL)
 		json_write_string(&exchange->json, "warning", exchange->warning);
+	if (exchange->warning != NULL && start_warning_is_skip(exchange->warning))
+		json_write_bool(&exchange->json, "skipped", true);
 	json_end_object(&exchange->json);
 	reply_json(exchange);
 }
@@ -146,6 +151,10 @@ static void started(struct exchange *exchange, const Clusterd__Wire__Response *r
 		return;
 	}
 	if (response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_FINISHED) {
+		char warning[sizeof START_SKIPPED_FORMAT + 20];
+		snprintf(warning, sizeof warning, START_SKIPPED_FORMAT, response->finished->instance);
+		if (response->finished->skipped)
+			exchange->warning = arena_string(&exchange->arena, slice_of(warning));
 		reply_finished(exchange, response, payload);
 		return;
 	}
@@ -156,7 +165,7 @@ static void started(struct exchange *exchange, const Clusterd__Wire__Response *r
 		await_instance(exchange, reply_finished, reply_running);
 	else if (response->started->final_state[0] != '\0')
 		reply_without_result(exchange, response->started->final_state);
-	else if (response->started->existed)
+	else if (response->started->existed && !start_warning_is_skip(response->started->warning))
 		reply_state(exchange, "pi_instance");
 	else
 		reply_running(exchange);
@@ -216,6 +225,17 @@ static void send_signal(struct exchange *exchange)
 	struct slice value;
 	if (envelope_of_value(exchange, &value, &body->types))
 		native_send(&exchange->native, value, reply_payload);
+}
+
+static void emit_event(struct exchange *exchange)
+{
+	const struct parameter_value *value = parameter_find(exchange, "value"), *key = parameter_find(exchange, "key");
+	Clusterd__Wire__Emit *body = native_bind(exchange);
+	if (key != NULL)
+		body->key = arena_string(&exchange->arena, key->text);
+	body->types = types_in_member(parameter_find(exchange, "types"));
+	body->args_types = types_in_member(parameter_find(exchange, "args_types"));
+	native_send(&exchange->native, value != NULL ? value->text : SLICE(""), reply_payload);
 }
 
 static void signalled(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
@@ -461,14 +481,15 @@ static void fork_instance(struct exchange *exchange)
 const struct route workflow_routes[] = {
 	{"POST", "/v1/workflows/{name}/start", "startWorkflow", "Start a workflow, and optionally wait for its result", start,
 	 .request = BODY(START), .body = "object",
-	 .response = "Outcome{id:integer,state:" INSTANCE_STATE_SHAPE ",result?:any,types?:any,error?:string,warning?:string}",
+	 .response = "Outcome{id:integer,state:" INSTANCE_STATE_SHAPE
+		",result?:any,types?:any,error?:string,warning?:string,skipped?:boolean}",
 	 .parameters = PARAMETERS(
 		PATH("name", AS_TEXT, "The name of the workflow", .field = "process"), WAIT, START_OPTIONS,
 		QUERY("key", AS_TEXT, "The instance's unique key; default: the Idempotency-Key; empty: none"), KEY_OPTIONS,
 		ENVELOPE("`args` and `args_types`"))},
 	{"POST", "/v1/workflows/{name}/starts", "startWorkflows", "Start up to 1,000 instances of a workflow", start_many,
 	 .request = BODY(START_MANY), .body = "[{args?:object,args_types?:any,key?:string}]",
-	 .response = "{items:[{id?:integer,warning?:string,error?:string}]}",
+	 .response = "{items:[{id?:integer,warning?:string,error?:string,skipped?:boolean}]}",
 	 .parameters = PARAMETERS(PATH("name", AS_TEXT, "The name of the workflow", .field = "process"), START_OPTIONS, KEY_OPTIONS)},
 	{"POST", "/v1/workflows/{name}/signals/{signal}", "signalWithStart",
 	 "Signal the unfinished instance with a key, starting it if there is none", signal_with_start,
@@ -492,6 +513,11 @@ const struct route workflow_routes[] = {
 		QUERY("signal_key", AS_TEXT, "The key of the request's signal, as JSON", .field = "signal_key"), START_OPTIONS,
 		MEMBER("args", AS_JSON, "The arguments of a new instance"),
 		MEMBER("value", AS_JSON, "The value of the request"), TYPES_MEMBERS)},
+	{"POST", "/v1/events/{name}", "emitEvent", "Start the workflows that declare an event, and wake the waits for it",
+	 emit_event, .request = BODY(EMIT), .response = "{started:integer,woken:integer}",
+	 .parameters = PARAMETERS(PATH("name", AS_TEXT, "The name of the event", .field = "name"),
+		MEMBER("key", AS_JSON, "Only the waits with this key get the event"),
+		MEMBER("value", AS_JSON, "The value of the event"), TYPES_MEMBERS)},
 	{"GET", "/v1/instances", "listInstances", "List instances, newest first", list_instances,
 	 .request = BODY(QUERY), .response = LIST_OF(INSTANCE_SHAPE),
 	 .parameters = PARAMETERS(FILTER_PARAMETERS, BRIEF, PAGE(AS_NUMBER))},

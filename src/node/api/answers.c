@@ -2,7 +2,7 @@
 
 #include "catalog/tables/remembered_keys.h"
 #include "catalog/tables/value_types.h"
-#include "coordinator/state/instances/start_warning.h"
+#include "records/start_warning.h"
 #include "base/memory.h"
 #include "node/api/commit_waits.h"
 #include "node/api/forward.h"
@@ -109,6 +109,7 @@ void respond_finished(struct node *node, const struct waiter *waiter, uint64_t i
 	body.instance = instance;
 	body.state = (char *)(uintptr_t)state;
 	body.other_arguments = waiter->kind == WAIT_FINISHED && waiter->more == AWAITED_OTHER_ARGUMENTS;
+	body.skipped = waiter->kind == WAIT_FINISHED && waiter->more == AWAITED_SKIPPED;
 	body.error = (char *)(uintptr_t)buffer_string(&text);
 	struct buffer types = BUFFER_EMPTY;
 	if (may_have_types && result.size != 0) /* The next write reports a failure of the catalog. */
@@ -216,8 +217,10 @@ void respond_answer(struct node *node, const struct waiter *waiter, const struct
 		return;
 	}
 	started.other_arguments = answer->existed && answer->text != NULL && start_warning_is_conflict(answer->text->data);
+	bool skipped = answer->existed && answer->text != NULL && start_warning_is_skip(answer->text->data);
 	if (answer->number != 0 && waiter->more == ANSWER_AWAITED) {
-		request_await(&request, answer->number, started.other_arguments ? AWAITED_OTHER_ARGUMENTS : AWAITED_ANSWER);
+		request_await(&request, answer->number,
+		              started.other_arguments ? AWAITED_OTHER_ARGUMENTS : skipped ? AWAITED_SKIPPED : AWAITED_ANSWER);
 		return;
 	} else if (answer->number != 0) {
 		started.instance = answer->number;

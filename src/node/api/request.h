@@ -133,7 +133,8 @@ void respond_names(const struct request *request, struct slice text);
 void request_wait(const struct request *request, enum wait_kind kind, uint64_t first, uint64_t second, uint64_t more);
 /* Answers with the end of an instance, now or when it comes; `form` is of who waits for it. */
 enum awaited_form { AWAITED_ANSWER, AWAITED_SETTLED /* the catalog's file is to have it, too */,
-                    AWAITED_OTHER_ARGUMENTS /* a start whose key was first used with other arguments */ };
+                    AWAITED_OTHER_ARGUMENTS /* a start whose key was first used with other arguments */,
+                    AWAITED_SKIPPED /* The start was skipped, because this instance was running. */ };
 void request_await(const struct request *request, uint64_t instance, enum awaited_form form);
 
 #endif

@@ -9,6 +9,7 @@
 #include "records/name_patterns.h"
 #include "records/version.h"
 #include "workflow/code/declaration.h"
+#include "workflow/code/start_rules.h"
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
 #define LOCK_DIRECTORY "lock/"
@@ -146,8 +147,12 @@ static int check_declaration(const struct credential *credential, struct slice p
 		return 0; /* The leader checks which job owns the names. */
 	int code = declarations_read(&arena, MACHINE_VERSION, json.size != 0 ? json : SLICE(""), &definitions, &count,
 	                             &newest, error);
-	for (uint32_t i = 0; i < count && code == 0; i++)
+	for (uint32_t i = 0; i < count && code == 0; i++) {
 		code = token_scope_check_name(credential, name_with_prefix(&arena, prefix, definitions[i].name), error);
+		if (code == 0)
+			code = start_rules_check_scope(&definitions[i], prefix, slice_of(credential->scope.workflows),
+			                               error);
+	}
 	arena_finish(&arena);
 	return code;
 }
@@ -207,6 +212,7 @@ static int check_app(const struct credential *credential, const Clusterd__Wire__
 	case BODY(ASK): /* The handlers of these two check the instance of a key and of a request. */
 	case BODY(AWAIT_REPLY):
 	case BODY(FIND_WAITING): /* Its handler leaves out the instances of other workflows. */
+	case BODY(EMIT):         /* Its handler compares the event with the patterns of the token or of its job. */
 		return 0;
 	case BODY(QUERY):
 		return from_http ? 0 : check_query(credential, message->query, error);

@@ -4,6 +4,7 @@
 
 #include "base/json_reader.h"
 #include "base/utf8.h"
+#include "records/events.h"
 #include "records/value_types.h"
 #include "records/version.h"
 #include "workflow/code/members.h"
@@ -26,7 +27,7 @@ enum {
 	RETRIES, BACKOFF, BACKOFF_MAX, STARTED, ERROR, TYPE, TRACEBACK, RETRY, TIMED_OUT, SETTLED, COMPENSATED,
 	DETAILS, CAUSED_BY, CLEANUP, INSTANCE_KEY, WORKFLOW, REDELIVER, TRACEPARENT, REQUEST,
 	INTERRUPTIBLE, CONCURRENCY, RATE, LIMIT_BY, LABELS, DEADLINE, DRAWS, NAMES, JITTER, RETRY_AFTER,
-	VALUE_TYPE, KEPT, DROPPED, ACCEPTS, FAILURES, HANDLERS, UNREAD, CAUGHT, TYPES, ARGS_TYPES, MEMBERS
+	VALUE_TYPE, KEPT, DROPPED, ACCEPTS, FAILURES, HANDLERS, UNREAD, CAUGHT, TYPES, ARGS_TYPES, OPTIONS, MEMBERS
 };
 
 static const char *const member_names[MEMBERS + 1] = {
@@ -36,7 +37,7 @@ static const char *const member_names[MEMBERS + 1] = {
 	"instance_key", "workflow", "redeliver", "traceparent", "request",
 	"interruptible", "concurrency", "rate", "limit_by", "labels", "deadline_ms", "draws", "names",
 	"jitter", "retry_after_ms", "value_type", "kept", "dropped", "accepts", "failures", "handlers", "unread",
-	"caught", "types", "args_types", NULL,
+	"caught", "types", "args_types", "options", NULL,
 };
 
 #define HAS(member) (UINT64_C(1) << (member))
@@ -57,7 +58,7 @@ static const struct {
 	[CODE_SIGNAL] = {HAS(REF) | HAS(NAME), 0, HAS(KEY) | HAS(TIMEOUT) | HAS(VALUE_TYPE) | HAS(DROPPED) | HAS(ACCEPTS)},
 	[CODE_START] = {HAS(REF) | HAS(NAME), 0,
 	                HAS(ARGS) | HAS(KEY) | HAS(QUEUE) | HAS(DELAY) | HAS(PRIORITY) | HAS(DETACHED) | HAS(TRACEPARENT) |
-	                HAS(LABELS) | HAS(DEADLINE)},
+	                HAS(LABELS) | HAS(DEADLINE) | HAS(OPTIONS)},
 	[CODE_SEND] = {HAS(REF) | HAS(NAME), RECEIVER, MESSAGE | HAS(REDELIVER)},
 	[CODE_ASK] = {HAS(REF) | HAS(NAME), RECEIVER, MESSAGE | HAS(TIMEOUT)},
 	[CODE_AWAIT] = {HAS(REF), HAS(INSTANCE) | HAS(INSTANCE_KEY), HAS(NAME)},
@@ -149,6 +150,12 @@ static const char *alternatives(uint64_t version, enum code_op op)
 	return op == CODE_AWAIT ? "instance or instance_key" : "child, instance or instance_key";
 }
 
+static bool names_event(uint64_t version, struct slice name)
+{
+	return version >= FEATURE_START_RULES && json_kind(name) == JSON_STRING &&
+	       event_of_signal((struct slice){name.data + 1, name.size - 2}).data != NULL;
+}
+
 static int check_shape(uint64_t version, enum code_op op, const struct slice *values, struct error *error)
 {
 	uint64_t required = shapes[op].required;
@@ -179,7 +186,8 @@ static int check_shape(uint64_t version, enum code_op op, const struct slice *va
 			return error_set(error, ERR_INVALID, "%s needs %s", code_op_names[op], member_names[i]);
 		either += given && (shapes[op].either & HAS(i)) != 0;
 	}
-	if (shapes[op].either != 0 && either != 1)
+	if (shapes[op].either != 0 && either != 1 &&
+	    !(either == 0 && op == CODE_SEND && names_event(version, values[NAME])))
 		return error_set(error, ERR_INVALID, "%s needs either %s", code_op_names[op],
 		                 alternatives(version, op));
 	return 0;
@@ -309,6 +317,8 @@ static int read_values(const struct slice *values, struct code_command *command,
 		command->limit_by = values[LIMIT_BY];
 	if (member_given(values[LABELS]))
 		command->labels = values[LABELS];
+	if (member_given(values[OPTIONS]))
+		command->options = values[OPTIONS];
 	if (member_given(values[ACCEPTS]))
 		command->accepts = values[ACCEPTS];
 	if (member_given(values[TYPES]))

@@ -67,6 +67,8 @@ struct code_command {
 	struct slice key;   /* JSON for a signal, or its `names` if `name` is empty; plain text for a child */
 	struct slice types, args_types; /* JSON, of the members `value` or `output`, and `args`; empty: none */
 	struct slice queue;
+	struct slice
+		options; /* This JSON object has further options of a child; see child_options.h. It may be empty. */
 	struct slice labels; /* of a child, as JSON that has not been checked; empty: none */
 	msec deadline;       /* of a child; 0: none */
 	msec ms;             /* of a sleep or a delay, or a signal's timeout; -1: none */

@@ -8,6 +8,7 @@
 #include "workflow/code/members.h"
 #include "workflow/code/schedule.h"
 #include "workflow/code/signature.h"
+#include "workflow/code/start_rules.h"
 #include "workflow/types/file_value.h"
 #include "workflow/types/sent_values.h"
 
@@ -191,6 +192,8 @@ static void describe(struct arena *arena, struct definition *definition)
 		buffer_format(&text, "\n# Schedule: %.*s", SLICE_ARGS(definition->schedule->source));
 	if (declaration_has_loose_files(definition))
 		buffer_append_string(&text, "\n# Loose files");
+	if (definition->rules != NULL)
+		start_rules_print(definition->rules, &text);
 	definition->source = keep(arena, &text);
 	for (uint32_t i = 0; i < definition->param_count; i++)
 		print_defaults(definition->params[i].type, &text);
@@ -209,14 +212,20 @@ static void update_step(const struct definition *task)
 	*step = *task;
 	step->kind = DEFINITION_PROCESS;
 	step->step = step->schedule = NULL;
+	step->rules = NULL;
 }
 
 static int read_one(struct arena *arena, uint64_t version, enum file_types files, struct slice json, bool may_schedule,
                     struct definition *definition, struct error *error)
 {
-	enum { NAME, PARAMETERS, RESULT, SETTINGS, OPTIONAL, COUNT = OPTIONAL + 2 };
+	enum { NAME, PARAMETERS, RESULT, SETTINGS, OPTIONAL, FLOW = OPTIONAL + 2, ON_FAILURE, ON, COUNT };
 	const char *names[COUNT + 1] = {"name", "parameters", "result", "settings", may_schedule ? "schedule" : NULL};
 	names[OPTIONAL + may_schedule] = version >= FEATURE_LOOSE_FILES ? "loose_files" : NULL;
+	if (may_schedule && version >= FEATURE_START_RULES) {
+		names[FLOW] = "flow";
+		names[ON_FAILURE] = "on_failure";
+		names[ON] = "on";
+	}
 	bool is_loose = false;
 	struct slice values[COUNT] = {0};
 	definition->name = SLICE("");
@@ -243,6 +252,8 @@ static int read_one(struct arena *arena, uint64_t version, enum file_types files
 	if (code == 0 && may_schedule && member_given(values[OPTIONAL]) &&
 	    schedule_read_own(arena, values[OPTIONAL], definition, error) != 0)
 		code = error_prefix(error, "schedule");
+	if (code == 0)
+		code = start_rules_read(arena, values[FLOW], values[ON_FAILURE], values[ON], definition, error);
 	if (code != 0)
 		return error_prefix(error, "%.*s", SLICE_ARGS(definition->name));
 	describe(arena, definition);

@@ -166,6 +166,7 @@ struct signal_type {
 };
 
 struct job_settings;
+struct start_rules;
 
 /* What a call asks of a worker. All but the first belong to a workflow that is a function in that worker. */
 enum duty {
@@ -210,6 +211,7 @@ struct definition {
 	const struct definition *duties;  /* declared workflows, which have no program: a process for each duty */
 	const struct definition *step;    /* plain tasks, which are declared workflows without a function: their process */
 	const struct definition *schedule; /* declared workflows: the periodic job that they ask for, or NULL */
+	const struct start_rules *rules;   /* A declared workflow may have these; see workflow/code/start_rules.h. */
 	bool decides;                     /* workflows: it, or one that it calls, has a fail, signal or sleep of its own */
 	const struct definition *newer;   /* the next version, once that is registered */
 	struct slice path;                /* of its .flow file, as the user named it; empty if a worker declared it */

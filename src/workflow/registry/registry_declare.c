@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "workflow/code/declaration.h"
 #include "workflow/code/schedule.h"
+#include "workflow/code/start_rules.h"
 #include "workflow/code/signature.h"
 #include "workflow/jobs/job.h"
 #include "workflow/registry/owners.h"
@@ -66,6 +67,22 @@ int registry_schedule_unit(struct registry *registry, uint64_t version, struct u
 	return 0;
 }
 
+static int check_handlers(const struct registry *registry, uint64_t version, struct unit *unit,
+                          const struct definition *definitions, uint32_t count, struct error *error)
+{
+	int code = 0;
+	for (uint32_t i = 0; i < count && code == 0; i++) {
+		if (definitions[i].rules == NULL || definitions[i].rules->on_failure.data == NULL)
+			continue;
+		struct slice name = name_with_prefix(&unit->arena, unit->prefix, definitions[i].rules->on_failure);
+		const struct definition *handler = registry_find(registry, name, 0);
+		for (uint32_t at = 0; at < count; at++)
+			handler = slice_equal(definitions[at].name, name) ? &definitions[at] : handler;
+		code = start_rules_check_handler(version, &definitions[i], handler, error);
+	}
+	return code;
+}
+
 int registry_declare_unit(struct registry *registry, uint64_t version, struct unit *unit,
                           struct registration *registration, struct error *error)
 {
@@ -96,6 +113,10 @@ int registry_declare_unit(struct registry *registry, uint64_t version, struct un
 		since = declaration_has_loose_files(&definitions[i]) ? FEATURE_LOOSE_FILES : since;
 	for (uint32_t i = 0; i < registration->count; i++)
 		declaration_add_prefix(&unit->arena, unit->prefix, &definitions[i]);
+	for (uint32_t i = 0; i < registration->count; i++)
+		since = definitions[i].rules != NULL ? FEATURE_START_RULES : since;
+	if ((result = check_handlers(registry, version, unit, definitions, registration->count, error)) != 0)
+		return result;
 	since = unit->prefix.size != 0 ? FEATURE_NAMESPACES : since;
 	if (since > version)
 		return error_set(error, ERR_VERSION,

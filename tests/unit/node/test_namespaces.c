@@ -108,7 +108,7 @@ static void check_fields(const Clusterd__Wire__Request *request, ProtobufCMessag
 				    "prefix secret request allocation owner ";
 	/* The first are values, and the rest are checked by the task's own node or grant nothing. */
 	static const char others[] =
-		" Signal.name Signal.key CreateLink.key DescribeImage.name ExecTerminal.name"
+		" Signal.name Signal.key Emit.key CreateLink.key DescribeImage.name ExecTerminal.name"
 		" ReadOutput.allocation BeginExec.allocation ContinueExec.allocation TaskControl.allocation"
 		" FetchTaskFiles.allocation DeleteTaskFiles.job OpenSession.allocation GrantLease.allocation"
 		" GetPublicationKeys.allocation GetTicket.allocation ";

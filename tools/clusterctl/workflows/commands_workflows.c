@@ -458,6 +458,22 @@ static const struct command_line commands[] = {
 		.run = run_signal,
 	},
 	{
+		.words = "workflow emit",
+		.usage = "EVENT [JSON|-]",
+		.summary = "start the workflows that declare an event, and wake the waits for it",
+		.example = "clusterctl workflow emit order.paid '{\"cents\": 500}' --key order-7",
+		.values_min = 1,
+		.values_max = 2,
+		.flags =
+			{
+				{"--key", NULL, "TEXT", "key of the event; only the waits with this key get it"},
+				{"--json-key", NULL, "JSON", "the same for a key that is not a text"},
+				{"--idempotency-key", NULL, "KEY",
+                                 "emit the event only once, even if the command is repeated"},
+			},
+		.run = run_emit,
+	},
+	{
 		.words = "workflow request",
 		.usage = "ID NAME [JSON|-]",
 		.summary = "send a request to a workflow, wait for its reply and print it",

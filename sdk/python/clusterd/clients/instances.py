@@ -6,6 +6,7 @@ import warnings
 from typing import Any, Iterator, Sequence
 
 from ..errors import APIError
+from ..events import Emitted, checked_event, event_members
 from ..following import Feed, follow
 from ..json_text import encode
 from ..sending import as_json, pack
@@ -80,6 +81,18 @@ class Instances(Storage):
         body, form = body_of(pack(value, f"the signal {name}"), "value")
         path = with_query(path, key=None if key is None else encode(to_json(key)), **form)
         self._post("signal", name, path, encode(body), idempotency_key)
+
+    def emit(self, name: str, value: Any = None, *, key: Any = None, idempotency_key: str | None = None) -> Emitted:
+        """Starts every workflow that declares this event with `on`, and wakes every open wait with its name and key.
+
+        That happens at once or not at all. `idempotency_key` is as for `signal`.
+
+        Raises:
+            APIError: The value does not fit one of those workflows, or the event has more than 10,000 receivers.
+        """
+        body = encode(event_members(checked_event(name), value, key))
+        response = self._post("emit", name, f"/v1/events/{quote(name)}", body, idempotency_key)
+        return Emitted(response["started"], response["woken"])
 
     def cancel(self, instance: Instance) -> None:
         """Cancels an instance, which then compensates. Raises APIError "conflict" if it has finished."""

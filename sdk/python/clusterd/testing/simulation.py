@@ -378,6 +378,8 @@ class Simulation:
         if op in ("run", "call") or (op == "start" and command["name"] in self._replaced):
             self._later(0, lambda: self._attempt(instance, command, 1))
             return
+        if op == "send" and not command.keys() & {"child", "instance", "instance_key"}:
+            raise Error("a simulation cannot emit an event; test this with clusterd.testing.Node")
         if op == "start":
             self._start_child(instance, command)
             return
@@ -436,6 +438,8 @@ class Simulation:
 
     def _start_child(self, parent: State, command: Entry) -> None:
         ref, key = command["ref"], command.get("key")
+        if "options" in command:
+            raise Error(f"a simulation cannot start {command['name']} with these options; use clusterd.testing.Node")
         child = self._keys.get(key or "")
         if child and child.arguments["args"] != command["args"]:
             refusal = _error("error", f"the key \"{key}\" already started workflow {child.id} with other arguments")

@@ -4,6 +4,7 @@ import { logLine, type Call } from "../calls.js";
 import { checkOptions, nameOf, wholeNumber } from "../definitions.js";
 import type { Arguments, Step, Workflow } from "../definitions.js";
 import { CancelledError, describe, noteBirth } from "../errors.js";
+import { checkEvent, eventMembers, SIGNAL_PREFIX, type Emitted } from "../events.js";
 import { ORIGIN } from "../middleware.js";
 import { checkLabel, linkMembers, type InstanceId, type LinkOptions } from "../options.js";
 import { openStream, type Stream } from "../outbox.js";
@@ -154,7 +155,7 @@ export class Context<Args = object> {
       if (op === "signal") (execution.unread ??= new Unread()).receive(outcome, operation);
       if (op === "run" && outcome.isPlain) return settle(outcome.value);
       settle(
-        WITHOUT_RESULT.includes(op)
+        WITHOUT_RESULT.includes(op) && !convert
           ? undefined
           : convert
             ? convert(outcome.value, outcome)
@@ -320,6 +321,27 @@ export class Context<Args = object> {
   signal<T = unknown>(name: string, options: SignalWaitOptions<T> = {}): Operation<T> {
     checkOptions("ctx.signal()", options, ["key", "timeoutMs", "schema"]);
     return this.#receive(name, options, (received) => (received.acceptAsSignal(), received.value));
+  }
+
+  /**
+   * Waits for the next event with this name and key. Unlike a signal, one that was emitted earlier does not count.
+   * @returns The value of the event.
+   * @throws TimeoutError after `timeoutMs`.
+   */
+  event<T = unknown>(name: string, options: SignalWaitOptions<T> = {}): Operation<T> {
+    checkOptions("ctx.event()", options, ["key", "timeoutMs", "schema"]);
+    return this.signal(SIGNAL_PREFIX + checkEvent(name), options);
+  }
+
+  /**
+   * Emits an event exactly once, as `client.emit` does.
+   * @throws StepError if the cluster refuses it.
+   */
+  emit(event: string, value?: unknown, options: { key?: unknown } = {}): Operation<Emitted> {
+    checkOptions("ctx.emit()", options, ["key"]);
+    const name = SIGNAL_PREFIX + checkEvent(event);
+    const members = eventMembers(value, options.key, () => this.#durable.refuses({ op: "send", name }));
+    return this.#issue("send", name, `,"name":${encodeName(name)},${members}`, { convert: (counts) => counts });
   }
 
   /**

@@ -22,7 +22,7 @@ export interface Child<T> extends Operation<T> {
   id(): Operation<number>;
 }
 
-export interface ChildOptions extends Pick<StartOptions, "queue" | "delayMs" | "priority" | "deadlineMs"> {
+export interface ChildOptions extends StartOptions {
   /** If an instance with this key exists, it is awaited instead of a new one, and is never cancelled. */
   key?: string;
   /** The child goes on when its parent ends or is cancelled. */

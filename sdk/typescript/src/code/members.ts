@@ -1,6 +1,6 @@
 // Checks the arguments of operations, and writes them as the members of commands. Each member begins with a comma.
 import { checkOptions, integerIn, nameOf, ofType, wholeNumber } from "../definitions.js";
-import { checkLabels, idOf, keyToStart, type InstanceId } from "../options.js";
+import { checkLabels, idOf, keyToStart, START_SETTINGS, type InstanceId } from "../options.js";
 import { membersOf } from "../packed.js";
 import { encode, pack, packBare } from "../values.js";
 import type { Execution } from "./execution.js";
@@ -21,7 +21,7 @@ const RUN_OPTIONS = [
   "rate",
   "limitBy",
 ];
-const CHILD_OPTIONS = ["key", "queue", "delayMs", "priority", "detached", "labels", "deadlineMs"];
+const CHILD_OPTIONS = ["key", "detached", "reuseKey", "debounceMs", "debounceMaxMs", ...START_SETTINGS];
 
 export function encodeName(name: string): string {
   if (typeof name !== "string" || name === "" || Buffer.byteLength(name) > NAME_BYTES)
@@ -64,6 +64,23 @@ export function runMembers(options: RunOptions): string {
   );
 }
 
+function rareOptions(options: ChildOptions): object | undefined {
+  const flag = (name: "reuseKey" | "releaseFiles" | "resume" | "noCache") =>
+    ofType(name, options[name], "boolean") || undefined;
+  const members = Object.entries({
+    version: options.version,
+    at_ms: wholeNumber("at", options.at?.valueOf()),
+    debounce_ms: wholeNumber("debounceMs", options.debounceMs),
+    debounce_max_ms: wholeNumber("debounceMaxMs", options.debounceMaxMs),
+    reuse_key: flag("reuseKey"),
+    release_files: flag("releaseFiles"),
+    resume: flag("resume"),
+    no_cache: flag("noCache"),
+    rerun: [options.rerun ?? []].flat().join(",") || undefined,
+  }).filter(([, value]) => value !== undefined);
+  return members.length > 0 ? Object.fromEntries(members) : undefined;
+}
+
 export function childMembers(options: ChildOptions): string {
   checkOptions("ctx.start()", options, CHILD_OPTIONS);
   return (
@@ -76,7 +93,8 @@ export function childMembers(options: ChildOptions): string {
     member(
       "deadline_ms",
       integerIn("deadlineMs", wholeNumber("deadlineMs", options.deadlineMs), 1, Number.MAX_SAFE_INTEGER),
-    )
+    ) +
+    member("options", rareOptions(options))
   );
 }
 

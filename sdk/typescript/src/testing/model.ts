@@ -484,6 +484,8 @@ export class Model {
 
   #startChild(command: Command): void {
     const { ref, name, key, queue, delay_ms, detached, labels, deadline_ms } = command;
+    if ("options" in command)
+      throw new ClusterdError(`a TestCluster cannot start ${name} with these options; test this with startNode()`);
     const args = packedIn(command, "args");
     const placement = { key: key as string | undefined, queue, delayMs: delay_ms, labels, deadlineMs: deadline_ms };
     const started = this.world.start(name, args, placement);
@@ -515,6 +517,7 @@ export class Model {
     const { op, ref, child, workflow, name, key, timeout_ms } = command;
     const value = packedIn(command, "value");
     const target = command.instance ?? command.instance_key;
+    if (!target && !child) throw new ClusterdError("a TestCluster cannot emit an event; test this with startNode()");
     const start = () =>
       this.world.start(workflow!, packedIn(command, "args"), { key: command.instance_key, reuseKey: true });
     const started = workflow ? start() : undefined;

@@ -14,12 +14,16 @@
 #include "catalog/tables/code.h"
 #include "catalog/tables/forks.h"
 #include "catalog/tables/requests.h"
+#include "coordinator/state/instances/cleanup.h"
 #include "coordinator/state/instances/control.h"
+#include "coordinator/state/instances/flow_control.h"
 #include "coordinator/state/instances/instance_keys.h"
 #include "coordinator/state/instances/requests.h"
+#include "records/start_warning.h"
 #include "coordinator/state/instances/starts.h"
 #include "coordinator/state/workload.h"
 #include "records/unknown_id.h"
+#include "workflow/code/child_options.h"
 
 #include <inttypes.h>
 
@@ -139,8 +143,70 @@ static int compare_with_holder(struct machine *machine, const struct instance_or
 	return code;
 }
 
+static int join(struct machine *machine, struct call *call, const struct catalog_link *link)
+{
+	int code = link_child(machine, call, link);
+	return code != 0 ? code : await_existing(machine, link);
+}
+
+/* `previous` is the instance whose key the new one takes, or 0. */
+static int start_new(struct machine *machine, struct call *call, struct catalog_link link,
+                     struct instance_origin *origin, const struct child_options *options, uint64_t previous)
+{
+	struct stand_in stand_in;
+	struct error why;
+	int code = flow_admit(machine, origin, &stand_in);
+	if (code == 0 && stand_in.id == link.parent) {
+		error_set(&why, ERR_CONFLICT, START_SKIPPED_FORMAT, link.parent);
+		return operation_refuse(machine, call, &why);
+	}
+	if (code == 0 && stand_in.skipped)
+		code = history_format(machine, link.parent, "child_warning", link.ref,
+		                      "{\"message\":\"" START_SKIPPED_FORMAT "\"}", stand_in.id);
+	link.started = stand_in.id == 0;
+	link.child = link.started ? machine->next_instance : stand_in.id;
+	if (code == 0 && link.started && previous != 0)
+		code = instance_key_pass_on(machine, previous);
+	if (code != 0 || !link.started)
+		return code != 0 ? code : join(machine, call, &link);
+	code = link_child(machine, call, &link); /* The link comes first, since the child may finish at once. */
+	if (code == 0)
+		code = machine_start_instance(machine, origin, &link.child);
+	if (code == 0 && options->at_ms != 0)
+		code = clock_note_date(machine, link.child, 0, options->at_ms);
+	return code != 0 ? code : keeping_inherit(machine, link.parent, link.child);
+}
+
+/* `link` names the instance that has the key. */
+static int meet_holder(struct machine *machine, struct call *call, struct catalog_link link,
+                       struct instance_origin *origin, const struct child_options *options)
+{
+	struct error why = {0};
+	int code = 0;
+	if (options->reuse_key || options->debounce != 0) {
+		struct running *holder;
+		struct error unused;
+		if ((code = machine_load(machine, link.child, &holder, &unused)) != 0)
+			return code;
+		if (holder == NULL || running_is_ending(machine, holder, SLICE("")) ||
+		    (options->debounce != 0 && (!running_waits(holder) || holder->step != 0)))
+			return start_new(machine, call, link, origin, options, link.child);
+		if (options->debounce != 0 && flow_keeps_queue(origin, holder) &&
+		    (origin->queue.size == 0 || queue_refuses_child(holder, origin->queue)))
+			code = running_debounce(machine, holder, origin, options->debounce, options->debounce_max);
+	}
+	if (code == 0 && machine->version >= FEATURE_SETTLED_ENDS)
+		code = compare_with_holder(machine, origin, link.child, &why);
+	if (code != 0 || why.code != 0)
+		return code != 0 ? code : operation_refuse(machine, call, &why);
+	code = link_child(machine, call, &link);
+	if (code == 0)
+		code = warn_of_other_arguments(machine, &link, origin->args);
+	return code != 0 ? code : await_existing(machine, &link);
+}
+
 static int start_or_join(struct machine *machine, struct call *call, const struct code_command *command,
-                         const struct instance_origin *origin)
+                         struct instance_origin *origin, const struct child_options *options)
 {
 	struct catalog_link link = {.parent = call->owner->id, .ref = call->ref, .detached = command->detached};
 	struct error why = {0};
@@ -152,7 +218,7 @@ static int start_or_join(struct machine *machine, struct call *call, const struc
 		          code == 0 ? "this instance itself" : "an instance of another workflow");
 		return operation_refuse(machine, call, &why);
 	}
-	if (code == ERR_NOT_FOUND && origin->key.size != 0 &&
+	if (code == ERR_NOT_FOUND && origin->key.size != 0 && !options->reuse_key && options->debounce == 0 &&
 	    ((code = catalog_remembered_by_key(machine->catalog, origin->key, command->name, &link.child)) == 0 ||
 	     code == ERR_CONFLICT)) {
 		error_set(&why, ERR_CONFLICT,
@@ -161,23 +227,9 @@ static int start_or_join(struct machine *machine, struct call *call, const struc
 		          SLICE_ARGS(origin->key), link.child);
 		return operation_refuse(machine, call, &why);
 	}
-	if (code != 0 && code != ERR_NOT_FOUND)
-		return code;
-	link.started = code != 0;
-	if (!link.started && machine->version >= FEATURE_SETTLED_ENDS &&
-	    ((code = compare_with_holder(machine, origin, link.child, &why)) != 0 || why.code != 0))
-		return code != 0 ? code : operation_refuse(machine, call, &why);
-	if (link.started)
-		link.child = machine->next_instance; /* The link comes first, since the child may finish at once. */
-	code = link_child(machine, call, &link);
-	if (code == 0 && !link.started)
-		code = warn_of_other_arguments(machine, &link, origin->args);
-	if (code != 0)
-		return code;
-	if (!link.started)
-		return await_existing(machine, &link);
-	code = machine_start_instance(machine, origin, &link.child);
-	return code != 0 ? code : keeping_inherit(machine, link.parent, link.child);
+	if (code == ERR_NOT_FOUND)
+		return start_new(machine, call, link, origin, options, 0);
+	return code != 0 ? code : meet_holder(machine, call, link, origin, options);
 }
 
 /* An attached child begins on its parent's build, which has made its arguments and expects its result. */
@@ -196,9 +248,44 @@ static void resolve_child(struct machine *machine, const struct running *parent,
 	origin->workflow = operation_resolve(machine, command, DEFINITION_WORKFLOW, args, why);
 }
 
+static void resolve_version(struct machine *machine, const struct code_command *command, uint32_t version,
+                            struct instance_origin *origin, struct buffer *args, struct error *why)
+{
+	const struct definition *workflow = registry_find(machine->registry, command->name, version);
+	if (workflow == NULL || workflow->kind != DEFINITION_WORKFLOW)
+		error_set(why, ERR_NOT_FOUND, "there is no version %u of a workflow %.*s", version,
+		          SLICE_ARGS(command->name));
+	else if (definition_accept_sent_args(machine->version, workflow, command->value, args, why) == 0 &&
+	         value_check_size(machine, "the arguments", buffer_slice(args), why) == 0)
+		origin->workflow = workflow;
+}
+
+/* A child's own options about reuse take the place of those that it would inherit. */
+static int apply_options(struct machine *machine, const struct running *parent, const struct child_options *options,
+                         struct instance_origin *origin, struct buffer *reuse, struct error *why)
+{
+	origin->releases_files = options->release_files;
+	if (options->at_ms != 0 || options->debounce != 0)
+		origin->due_ms = options->at_ms != 0 ? options->at_ms : machine->now + options->debounce;
+	if (options->resume || options->no_cache || options->rerun[0] != '\0') {
+		struct buffer warning = BUFFER_EMPTY;
+		const struct reuse_request request = {
+			.resume = options->resume, .no_cache = options->no_cache, .rerun = options->rerun};
+		int code = reuse_options_write(machine->registry, origin->workflow, request, reuse, &warning, why);
+		buffer_finish(&warning);
+		if (code != 0)
+			return code;
+		origin->reuse = buffer_slice(reuse);
+		origin->reuse_since = 0;
+	}
+	return flow_check(machine, origin, parent, why);
+}
+
 static int start_child(struct machine *machine, struct call *call, const struct code_command *command)
 {
-	struct buffer args = BUFFER_EMPTY;
+	struct buffer args = BUFFER_EMPTY, reuse = BUFFER_EMPTY;
+	struct arena arena = {0};
+	struct child_options options;
 	struct error why;
 	struct instance_origin origin = {
 		.key = command->key,
@@ -213,12 +300,20 @@ static int start_child(struct machine *machine, struct call *call, const struct 
 		.started_by = started_by_slice(call->owner->started_by),
 		.due_ms = command->ms > 0 ? machine->now + command->ms : 0,
 	};
-	if (check_start(call->owner, command, &why) == 0)
+	bool is_valid = child_options_read(&arena, command, &options, &why) == 0 &&
+	                check_start(call->owner, command, &why) == 0;
+	if (is_valid && options.version != 0)
+		resolve_version(machine, command, (uint32_t)options.version, &origin, &args, &why);
+	else if (is_valid)
 		resolve_child(machine, call->owner, command, &origin, &args, &why);
 	origin.args = buffer_slice(&args);
-	int code = origin.workflow != NULL ? start_or_join(machine, call, command, &origin)
-	                                   : operation_refuse(machine, call, &why);
+	is_valid = origin.workflow != NULL &&
+	           apply_options(machine, command->detached ? NULL : call->owner, &options, &origin, &reuse, &why) == 0;
+	int code = is_valid ? start_or_join(machine, call, command, &origin, &options)
+	                    : operation_refuse(machine, call, &why);
 	buffer_finish(&args);
+	buffer_finish(&reuse);
+	arena_finish(&arena);
 	return code;
 }
 
@@ -278,6 +373,8 @@ int child_operation_begin(struct machine *machine, struct call *call, const stru
 	struct error why = {0};
 	if (command->op == CODE_START)
 		return code_catalog_error(machine, start_child(machine, call, command), error);
+	if (command_emits(command))
+		return emit_begin(machine, call, command, error);
 	int code = operation_target(machine, call, command, &link.child);
 	if (code != 0)
 		return code_catalog_error(machine, code, error);

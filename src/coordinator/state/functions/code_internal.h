@@ -184,8 +184,14 @@ int child_resume(struct machine *machine, struct call *call, const struct code_c
                  struct error *error);
 
 /* code_sends.c */
+static inline bool command_emits(const struct code_command *command)
+{
+	return command->op == CODE_SEND && command->child == 0 && command->instance == 0 &&
+	       command->instance_key.size == 0;
+}
 int send_begin(struct machine *machine, struct call *call, const struct code_command *command, uint64_t target,
                struct error *error);
+int emit_begin(struct machine *machine, struct call *call, const struct code_command *command, struct error *error);
 int ask_settle(struct machine *machine, uint64_t request,
                struct error *error); /* tells the operation that waits for it */
 /* For a retry: goes on waiting for the previous request of an `ask` unless that has failed, and then sets `ret_done`. */

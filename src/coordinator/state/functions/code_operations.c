@@ -11,6 +11,7 @@
 #include "base/traceparent.h"
 #include "coordinator/state/instances/requests.h"
 #include "coordinator/state/instances/signals.h"
+#include "records/events.h"
 #include "workflow/code/run_settings.h"
 
 #include <assert.h>
@@ -250,7 +251,12 @@ static int begin_wait(struct machine *machine, struct call *call, const struct c
 	struct error why;
 	if (value_check_size(machine, "the key", command->key, &why) != 0)
 		return operation_refuse(machine, call, &why);
-	keep_args(machine, call, command->key);
+	struct slice event = event_of_signal(machine->version >= FEATURE_START_RULES ? command->name : SLICE(""));
+	if (event.data != NULL && event_name_check(event, &why) != 0)
+		return operation_refuse(machine, call, &why);
+	struct buffer own = BUFFER_EMPTY; /* The catalog finds the waits for an event by the text of their keys. */
+	keep_args(machine, call, event.data != NULL ? signal_key(machine, command->key, &own) : command->key);
+	buffer_finish(&own);
 	int code = message_look_up(machine, call);
 	if (code != 0 || call->state != CALL_RUNNING || command->ms < 0)
 		return code;

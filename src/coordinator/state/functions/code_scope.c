@@ -10,11 +10,13 @@
 #include "catalog/tables/code.h"
 #include "catalog/tables/control.h"
 #include "coordinator/state/cluster/access.h"
+#include "records/events.h"
 #include "records/name_patterns.h"
 
 #include <inttypes.h>
 
 #define DENIED_ARGS "\"denied\""
+#define DENIED_KEY "\"clusterd:denied\"" /* A wait has its key in place of arguments, and "denied" is a likely key. */
 
 struct slice scope_of_answer(const struct machine *machine, struct slice metadata)
 {
@@ -95,6 +97,23 @@ static int check_receiver(struct machine *machine, const struct call *call, cons
 	return 0;
 }
 
+static void check_event(const struct call *call, struct slice event, struct slice scope, struct error *why)
+{
+	struct arena arena = {0};
+	if (!name_patterns_match(scope, name_with_prefix(&arena, name_prefix(call->owner->workflow->name), event)))
+		error_set(why, ERR_DENIED,
+		          "permission denied: the patterns of the worker's token do not match the event %.*s",
+		          SLICE_ARGS(event));
+	arena_finish(&arena);
+}
+
+/* A wait for several names keeps them in its key, and gets no events. */
+static bool is_about_event(const struct machine *machine, const struct code_command *command)
+{
+	return machine->version >= FEATURE_START_RULES && event_of_signal(command->name).data != NULL &&
+	       (command->op == CODE_SIGNAL || command_emits(command));
+}
+
 int operation_begin_in_scope(struct machine *machine, struct call *call, const struct code_command *command,
                              struct slice scope, struct error *error)
 {
@@ -106,6 +125,8 @@ int operation_begin_in_scope(struct machine *machine, struct call *call, const s
 	if (name.size != 0 && !name_patterns_match(scope, name))
 		error_set(&why, ERR_DENIED, "permission denied: %.*s is not among the workflows of the worker's token",
 		          SLICE_ARGS(name));
+	else if (is_about_event(machine, command))
+		check_event(call, event_of_signal(command->name), scope, &why);
 	else if (command->op == CODE_START)
 		code = check_start(machine, call, command, scope, &why);
 	else if (command->workflow.size != 0)
@@ -116,12 +137,13 @@ int operation_begin_in_scope(struct machine *machine, struct call *call, const s
 		return code_catalog_error(machine, code, error);
 	if (why.code == 0)
 		return operation_begin(machine, call, command, error);
-	call->args = text_create(SLICE(DENIED_ARGS));
+	call->args = text_create(command->op == CODE_SIGNAL ? SLICE(DENIED_KEY) : SLICE(DENIED_ARGS));
 	return code_catalog_error(machine, operation_refuse(machine, call, &why), error);
 }
 
 bool operation_was_denied(const struct machine *machine, const struct catalog_call *row)
 {
-	return machine->version >= FEATURE_SCOPED_TOKENS && operation_of_kind(row->kind) != CODE_SIGNAL &&
-	       slice_is(row->args, DENIED_ARGS);
+	if (operation_of_kind(row->kind) == CODE_SIGNAL)
+		return machine->version >= FEATURE_START_RULES && slice_is(row->args, DENIED_KEY);
+	return machine->version >= FEATURE_SCOPED_TOKENS && slice_is(row->args, DENIED_ARGS);
 }

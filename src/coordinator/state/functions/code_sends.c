@@ -5,9 +5,11 @@
 
 #include "base/json.h"
 #include "coordinator/state/instances/cleanup.h"
+#include "coordinator/state/instances/emitting.h"
 #include "coordinator/state/instances/requests.h"
 #include "coordinator/state/instances/signals.h"
 #include "coordinator/state/workload.h"
+#include "records/events.h"
 
 #include <inttypes.h>
 
@@ -111,6 +113,32 @@ int send_begin(struct machine *machine, struct call *call, const struct code_com
 	if (code == 0)
 		code = code_catalog_error(machine, take_answer(machine, call, command, &answer), error);
 	text_release(answer.text);
+	return code;
+}
+
+int emit_begin(struct machine *machine, struct call *call, const struct code_command *command, struct error *error)
+{
+	struct arena arena = {0};
+	struct answer answer = {0};
+	struct error why;
+	struct slice name = event_of_signal(command->name);
+	if (event_name_check(name, &why) != 0)
+		return code_catalog_error(machine, operation_refuse(machine, call, &why), error);
+	name = name_with_prefix(&arena, name_prefix(call->owner->workflow->name), name);
+	const Log__Entry emit = LOG_ENTRY(
+		BODY_EMIT(.name = to_bytes(name), .key = to_bytes(command->key), .value = to_bytes(command->value),
+	                  .types = to_bytes(command->types), .args_types = to_bytes(command->args_types)),
+		.started_by = to_bytes(started_by_slice(call->owner->started_by)),
+		.traceparent = to_bytes(operation_traceparent(machine, call, command)));
+	int code = apply_emit(machine, &emit, &answer, error);
+	if (code == 0)
+		code = code_catalog_error(
+			machine,
+			answer.code != 0 ? take_answer(machine, call, command, &answer)
+					 : code_call_returned(machine, call, text_hold(answer.text), SLICE("")),
+			error);
+	text_release(answer.text);
+	arena_finish(&arena);
 	return code;
 }
 

@@ -20,7 +20,7 @@
 #include "coordinator/state/instances/deadlines.h"
 #include "coordinator/state/instances/labels.h"
 #include "coordinator/limit_value.h"
-#include "coordinator/state/instances/start_warning.h"
+#include "records/start_warning.h"
 #include "coordinator/state/jobs/step_jobs.h"
 #include "workflow/compiler/operation.h"
 

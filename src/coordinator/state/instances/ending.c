@@ -13,6 +13,7 @@
 #include "catalog/tables/held.h"
 #include "coordinator/state/functions/code_internal.h"
 #include "coordinator/state/instances/deadlines.h"
+#include "coordinator/state/instances/failure_handlers.h"
 #include "coordinator/state/instances/fork.h"
 #include "coordinator/state/instances/instance_keys.h"
 #include "coordinator/state/jobs/job_moves.h"
@@ -230,6 +231,8 @@ static int account_for_end(struct machine *machine, struct running *running, con
 		*error = text_create(SLICE(DEADLINE_ERROR));
 		outcome = ACTIVITY_FAILED;
 	}
+	if (outcome == ACTIVITY_FAILED)
+		failure_handler_request(machine, running);
 	return code != 0 ? code : activity_count(machine, running, outcome);
 }
 

@@ -4,6 +4,7 @@
 
 #include "catalog/tables/control.h"
 #include "catalog/tables/queue_limits.h"
+#include "coordinator/state/instances/declared_queues.h"
 #include "coordinator/state/instances/starts.h"
 
 #include <assert.h>
@@ -40,6 +41,8 @@ static int read_front(struct machine *machine, struct slice queue, struct front 
 int queue_has_turn(struct machine *machine, struct slice queue, uint64_t id, bool *ret_has_turn)
 {
 	struct front front;
+	if (declared_queue_rules(machine, queue) != NULL)
+		return declared_queue_has_turn(machine, id, ret_has_turn);
 	int code = read_front(machine, queue, &front);
 	*ret_has_turn = front.count < front.limit;
 	for (uint32_t i = 0; i < front.count && !*ret_has_turn; i++)
@@ -55,6 +58,9 @@ int queue_take_out(struct machine *machine, struct slice queue, uint64_t id, uin
 	int code = queue_has_turn(machine, queue, id, &had_turn);
 	if (code == 0)
 		code = catalog_queue_leave(machine->catalog, id);
+	const struct start_rules *rules = declared_queue_rules(machine, queue);
+	if (code == 0 && rules != NULL)
+		return declared_queue_advance(machine, rules, queue, ret_next);
 	if (code != 0 || !had_turn)
 		return code;
 	code = read_front(machine, queue, &front);
@@ -68,6 +74,9 @@ int queue_take_out(struct machine *machine, struct slice queue, uint64_t id, uin
 static int call_up_front(struct machine *machine, struct slice queue)
 {
 	struct front front;
+	const struct start_rules *rules = declared_queue_rules(machine, queue);
+	if (rules != NULL)
+		return declared_queue_advance(machine, rules, queue, NULL);
 	int code = read_front(machine, queue, &front);
 	for (uint32_t i = 0; i < front.count && code == 0; i++)
 		code = running_give_turn(machine, front.ids[i]);
@@ -94,11 +103,28 @@ static int call_up_prefix(struct machine *machine, struct slice prefix)
 	return code < 0 ? code : 0;
 }
 
+int queues_follow_declaration(struct machine *machine, const struct definition *workflow)
+{
+	struct buffer prefix = BUFFER_EMPTY;
+	if (workflow->rules == NULL || !workflow->rules->has_flow)
+		return 0;
+	buffer_format(&prefix, "%.*s[", SLICE_ARGS(workflow->name));
+	int code = call_up_prefix(machine, buffer_slice(&prefix));
+	buffer_finish(&prefix);
+	return code;
+}
+
 int apply_queue_limit(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
 	struct slice pattern = to_slice(command->queue_limit->pattern);
 	bool is_prefix = pattern.data[pattern.size - 1] == '*';
 	struct slice name = {pattern.data, pattern.size - is_prefix};
+	if (command->queue_limit->concurrency != 0 && declared_queue_rules(machine, name) != NULL) {
+		*ret_answer = answer_error(
+			ERR_INVALID, "a workflow declares the limits of the queue \"%.*s\"; change them in its code",
+			SLICE_ARGS(name));
+		return 0;
+	}
 	int changed = catalog_queue_limit_set(machine->catalog, name, is_prefix, command->queue_limit->concurrency);
 	int count = changed > 0 ? catalog_queue_limit_count(machine->catalog) : changed;
 	if (count < 0)

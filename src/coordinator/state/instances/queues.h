@@ -8,6 +8,8 @@
 int queue_has_turn(struct machine *machine, struct slice queue, uint64_t id, bool *ret_has_turn);
 /* Takes an instance out of its queue. `ret_next` is the instance that gets its turn by that, or 0. */
 int queue_take_out(struct machine *machine, struct slice queue, uint64_t id, uint64_t *ret_next);
+/* Applies the limits of a new version of a workflow to the instances that wait in its queues. */
+int queues_follow_declaration(struct machine *machine, const struct definition *workflow);
 int apply_queue_limit(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
 
 #endif

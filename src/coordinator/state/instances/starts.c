@@ -22,13 +22,15 @@
 #include "coordinator/state/instances/cleanup.h"
 #include "coordinator/state/instances/control.h"
 #include "coordinator/state/instances/deadlines.h"
+#include "coordinator/state/instances/declared_queues.h"
+#include "coordinator/state/instances/flow_control.h"
 #include "coordinator/state/cluster/file_owners.h"
 #include "coordinator/state/instances/instance_keys.h"
 #include "coordinator/state/instances/labels.h"
 #include "coordinator/state/instances/queues.h"
 #include "coordinator/state/instances/requests.h"
 #include "coordinator/state/instances/signals.h"
-#include "coordinator/state/instances/start_warning.h"
+#include "records/start_warning.h"
 #include "coordinator/state/instances/types.h"
 #include "coordinator/state/workload.h"
 #include "workflow/registry/owners.h"
@@ -43,7 +45,7 @@ static int catalog_failed(const struct machine *machine, int code, struct error 
 	                 : error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));
 }
 
-static int set_timer(struct machine *machine, uint64_t instance, msec due)
+int running_set_own_timer(struct machine *machine, uint64_t instance, msec due)
 {
 	effect_add(machine, EFFECT_TIMERS_CHANGED, instance);
 	return catalog_timer_insert(machine->catalog, due, instance, OWN_TIMER);
@@ -54,6 +56,11 @@ static int set_timer(struct machine *machine, uint64_t instance, msec due)
 static bool is_in_queue(const struct running *running, struct slice queue)
 {
 	return running->queue != NULL && slice_equal(text_slice(running->queue), queue);
+}
+
+static const struct start_rules *rules_of_queue(const struct machine *machine, const struct running *running)
+{
+	return running->queue != NULL ? declared_queue_rules(machine, text_slice(running->queue)) : NULL;
 }
 
 bool queue_refuses_child(const struct running *parent, struct slice queue)
@@ -85,7 +92,10 @@ int running_join_queue(struct machine *machine, struct running *running)
 	code = predecessor != 0
 	               ? history_format(machine, running->id, "queued", 0, "{\"after\":%" PRIu64 "}", predecessor)
 	               : history(machine, running->id, "queued", 0, SLICE("{}"));
-	if (code == 0 && running->queue != NULL)
+	const struct start_rules *rules = rules_of_queue(machine, running);
+	if (code == 0 && rules != NULL)
+		code = declared_queue_join(machine, rules, running);
+	else if (code == 0 && running->queue != NULL)
 		code = catalog_queue_join(machine->catalog, text_slice(running->queue), running->id,
 		                          machine->history_seq);
 	if (code == 0 && running->queue != NULL)
@@ -107,7 +117,7 @@ static int call_up(struct machine *machine, uint64_t id, bool check_queue)
 		code = queue_has_turn(machine, row.queue, id, &has_turn);
 	if (code == 0)
 		code = instance_key_predecessor(machine, id, &predecessor);
-	return code == 0 && has_turn && predecessor == 0 ? set_timer(machine, id, machine->now) : code;
+	return code == 0 && has_turn && predecessor == 0 ? running_set_own_timer(machine, id, machine->now) : code;
 }
 
 int running_call_up(struct machine *machine, uint64_t id)
@@ -125,7 +135,10 @@ int running_leave_queue(struct machine *machine, struct running *running, bool l
 	uint64_t next = 0;
 	if (running->phase == PHASE_DELAYED) {
 		effect_add(machine, EFFECT_TIMERS_CHANGED, running->id);
-		return catalog_timer_delete(machine->catalog, running->due_ms, running->id, OWN_TIMER);
+		int code = rules_of_queue(machine, running) != NULL ? catalog_queue_leave(machine->catalog, running->id)
+		                                                    : 0;
+		return code != 0 ? code
+		                 : catalog_timer_delete(machine->catalog, running->due_ms, running->id, OWN_TIMER);
 	}
 	int code = running->queue != NULL ? queue_take_out(machine, text_slice(running->queue), running->id, &next) : 0;
 	if (code == 0 && next != 0 && leaves_work && machine->version >= FEATURE_QUEUE_WARNINGS)
@@ -143,7 +156,18 @@ static int check_timer(struct machine *machine, const struct running *running, b
 	*ret_valid = machine->version < FEATURE_QUEUE_LIMITS || running_waits(running);
 	if (machine->version < FEATURE_QUEUE_LIMITS || running->phase != PHASE_QUEUED || running->queue == NULL)
 		return 0;
-	return queue_has_turn(machine, text_slice(running->queue), running->id, ret_valid);
+	const struct start_rules *rules = rules_of_queue(machine, running);
+	if (rules == NULL)
+		return queue_has_turn(machine, text_slice(running->queue), running->id, ret_valid);
+	/* The timer may be that of the rate, which does not know whether the previous instance with the key has ended. */
+	uint64_t predecessor = 0;
+	int code = declared_queue_wake(machine, rules, running);
+	if (code == 0)
+		code = instance_key_predecessor(machine, running->id, &predecessor);
+	if (code == 0)
+		code = declared_queue_has_turn(machine, running->id, ret_valid);
+	*ret_valid = *ret_valid && predecessor == 0;
+	return code;
 }
 
 int running_wake(struct machine *machine, struct running *running, struct error *error)
@@ -177,6 +201,17 @@ static struct slice or_null(struct slice text)
 	return text.size != 0 ? text : (struct slice){NULL, 0};
 }
 
+/* Flow control also decides the queue of a fork and of a notice. */
+static struct text *choose_queue(struct machine *machine, const struct instance_origin *origin)
+{
+	const struct start_rules *rules = flow_rules(origin->workflow);
+	if (rules == NULL)
+		return origin->queue.size != 0 ? text_create(origin->queue) : NULL;
+	buffer_clear(&machine->scratch);
+	declared_queue_name(rules, origin->workflow->name, origin->args, &machine->scratch);
+	return text_create(buffer_slice(&machine->scratch));
+}
+
 int instance_insert(struct machine *machine, const struct instance_origin *origin, struct running **ret_running)
 {
 	const struct definition *workflow = origin->workflow;
@@ -191,7 +226,7 @@ int instance_insert(struct machine *machine, const struct instance_origin *origi
 	instance_bind(machine, running, origin->build);
 	running->priority = origin->priority;
 	running->started_by = started_by_text(origin->started_by);
-	running->queue = origin->queue.size != 0 ? text_create(origin->queue) : NULL;
+	running->queue = choose_queue(machine, origin);
 	running->due_ms = origin->due_ms;
 	running->reuse = origin->reuse.size != 0 ? text_create(origin->reuse) : NULL;
 	running->knows_reuse = running->has_no_types = true;
@@ -211,7 +246,7 @@ int instance_insert(struct machine *machine, const struct instance_origin *origi
 		.priority = running->priority,
 		.started_by = or_null(origin->started_by),
 		.limits = buffer_slice(&machine->scratch),
-		.queue = or_null(origin->queue),
+		.queue = running->queue != NULL ? text_slice(running->queue) : (struct slice){NULL, 0},
 		.due_ms = origin->due_ms,
 	};
 	int code = catalog_instance_insert(machine->catalog, &row);
@@ -265,7 +300,9 @@ int running_begin_or_wait(struct machine *machine, struct running *running)
 	running->phase = PHASE_DELAYED;
 	int code = history_format(machine, running->id, "delayed", 0, "{\"due_ms\":%" PRId64 "}", running->due_ms);
 	if (code == 0)
-		code = set_timer(machine, running->id, running->due_ms);
+		code = running_set_own_timer(machine, running->id, running->due_ms);
+	if (code == 0 && rules_of_queue(machine, running) != NULL)
+		code = declared_queue_announce(machine, running);
 	return code != 0 ? code : running_flush(machine, running);
 }
 
@@ -309,13 +346,11 @@ static int send_signal(struct machine *machine, const Log__Entry *start, const s
 	return apply_signal(machine, &command, signal->source, ret_answer, error);
 }
 
-/* `previous` is the finished or ending instance whose key the new one takes, or 0. */
-static int start_new(struct machine *machine, const Log__Entry *command, uint64_t previous, struct first_signal *signal,
-                     struct answer *ret_answer, struct error *error)
+static struct instance_origin origin_of(const struct machine *machine, const Log__Entry *command)
 {
-	struct slice name = to_slice(command->start->process);
 	struct instance_origin origin = {
-		.workflow = registry_find(machine->registry, name, command->start->version),
+		.workflow = registry_find(machine->registry, to_slice(command->start->process),
+	                                  command->start->version),
 		.key = to_slice(command->start->key),
 		.args = to_slice(command->start->args),
 		.args_types = to_slice(command->start->args_types),
@@ -333,13 +368,37 @@ static int start_new(struct machine *machine, const Log__Entry *command, uint64_
 	};
 	if (command->start->debounce_ms != 0)
 		origin.due_ms = machine->now + command->start->debounce_ms;
+	return origin;
+}
+
+static int answer_with_stand_in(struct machine *machine, const Log__Entry *command, struct stand_in stand_in,
+                                const struct first_signal *signal, struct answer *ret_answer, struct error *error)
+{
+	*ret_answer = (struct answer){.number = stand_in.id, .existed = true};
+	if (command->start->signal.len != 0)
+		return send_signal(machine, command, signal, stand_in.id, ret_answer, error);
+	if (stand_in.skipped) {
+		buffer_clear(&machine->scratch);
+		buffer_format(&machine->scratch, START_SKIPPED_FORMAT, stand_in.id);
+		ret_answer->text = text_create(buffer_slice(&machine->scratch));
+	}
+	return 0;
+}
+
+/* `previous` is the finished or ending instance whose key the new one takes, or 0. */
+static int start_new(struct machine *machine, const Log__Entry *command, uint64_t previous, struct first_signal *signal,
+                     struct answer *ret_answer, struct error *error)
+{
+	struct slice name = to_slice(command->start->process);
+	struct instance_origin origin = origin_of(machine, command);
 	if (origin.workflow == NULL) {
 		*ret_answer = answer_error(ERR_NOT_FOUND, "there is no workflow %.*s", SLICE_ARGS(name));
 		return 0;
 	}
-	struct error pruned;
-	if (definition_check_unpruned(registry_find(machine->registry, name, 0), &pruned) != 0) {
-		*ret_answer = answer_error(pruned.code, "%s", pruned.text);
+	struct error why;
+	if (definition_check_unpruned(registry_find(machine->registry, name, 0), &why) != 0 ||
+	    flow_check(machine, &origin, NULL, &why) != 0) {
+		*ret_answer = answer_error(why.code, "%s", why.text);
 		return 0;
 	}
 	if (origin.workflow->kind != DEFINITION_WORKFLOW) {
@@ -350,7 +409,12 @@ static int start_new(struct machine *machine, const Log__Entry *command, uint64_
 	if (command->start->signal.len != 0 && !accept_signal(machine, command, origin.workflow, signal, ret_answer))
 		return 0;
 	struct running *running = NULL;
-	int code = previous != 0 ? instance_key_pass_on(machine, previous) : 0;
+	struct stand_in stand_in;
+	int code = flow_admit(machine, &origin, &stand_in);
+	if (code == 0 && stand_in.id != 0)
+		return answer_with_stand_in(machine, command, stand_in, signal, ret_answer, error);
+	if (code == 0 && previous != 0)
+		code = instance_key_pass_on(machine, previous);
 	if (code == 0)
 		code = instance_insert(machine, &origin, &running);
 	if (code == 0 && machine->version >= FEATURE_KEPT_INSTANCES &&
@@ -372,49 +436,45 @@ static int start_new(struct machine *machine, const Log__Entry *command, uint64_
 }
 
 /* The deadline counts from the end of the delay, so it moves too. */
-static int delay_again(struct machine *machine, struct running *running, const Log__Entry *command)
+static int delay_again(struct machine *machine, struct running *running, msec debounce, msec debounce_max)
 {
 	bool exceeded;
 	struct catalog_instance row;
 	int code = catalog_instance_read(machine->catalog, running->id, &row);
 	if (code != 0)
 		return code;
-	msec due = msec_earlier(machine->now + command->start->debounce_ms,
-	                        row.started_ms + command->start->debounce_max_ms);
+	msec due = msec_earlier(machine->now + debounce, row.started_ms + debounce_max);
 	code = catalog_timer_delete(machine->catalog, running->due_ms, running->id, OWN_TIMER);
 	running->due_ms = due > machine->now ? due : machine->now;
 	if (code == 0)
-		code = set_timer(machine, running->id, running->due_ms);
+		code = running_set_own_timer(machine, running->id, running->due_ms);
 	if (code == 0)
 		code = deadline_finish(machine, running, &exceeded);
 	return code != 0 ? code : deadline_restart(machine, running);
 }
 
-/* Gives its arguments to the instance with the key, which has not begun. If that is queued already it keeps its place, so
- * that at most one instance waits for the one that runs. */
-static int debounce(struct machine *machine, const Log__Entry *command, struct running *running)
+/* An instance that is queued already keeps its place, so that at most one instance waits for the one that runs. */
+int running_debounce(struct machine *machine, struct running *running, const struct instance_origin *origin,
+                     msec debounce, msec debounce_max)
 {
-	const struct definition *workflow = registry_find(machine->registry, to_slice(command->start->process),
-	                                                  command->start->version);
-	int code = running->phase == PHASE_DELAYED ? delay_again(machine, running, command) : 0;
+	const struct definition *workflow = origin->workflow;
+	int code = running->phase == PHASE_DELAYED ? delay_again(machine, running, debounce, debounce_max) : 0;
 	if (workflow != running->workflow) {
 		running->workflow = workflow;
 		if (running->build != NULL)
 			instance_set_build(machine, running, NULL, 0, SLICE(""));
-		instance_bind(machine, running, NULL);
+		instance_bind(machine, running, origin->build);
 	}
 	text_release(running->args);
-	running->args = text_create(to_slice(command->start->args));
-	const struct catalog_instance row = {.id = running->id,
-	                                     .version = workflow->version,
-	                                     .args = to_slice(command->start->args),
-	                                     .due_ms = running->due_ms};
+	running->args = text_create(origin->args);
+	const struct catalog_instance row = {
+		.id = running->id, .version = workflow->version, .args = origin->args, .due_ms = running->due_ms};
 	if (code == 0)
 		code = catalog_instance_replace(machine->catalog, &row);
 	if (code == 0)
-		code = types_put(machine, running, VALUE_ARGS, 0, to_slice(command->start->args_types));
+		code = types_put(machine, running, VALUE_ARGS, 0, origin->args_types);
 	if (code == 0)
-		code = files_give(machine, running->id, workflow->name, to_slice(command->start->args));
+		code = files_give(machine, running->id, workflow->name, origin->args);
 	return code != 0 ? code
 	                 : history_format(machine, running->id, "debounced", 0, "{\"due_ms\":%" PRId64 "}",
 	                                  running->due_ms);
@@ -446,8 +506,16 @@ static int start_or_find(struct machine *machine, const Log__Entry *command, str
 		if (!running_waits(holder) || holder->step != 0)
 			return start_new(machine, command, id, signal, ret_answer, error);
 		/* Another queue makes it a different request, which is reported below. */
-		int code = command->start->queue.len == 0 || is_in_queue(holder, to_slice(command->start->queue))
-		                   ? debounce(machine, command, holder)
+		const struct instance_origin origin = origin_of(machine, command);
+		struct error why;
+		if (flow_check(machine, &origin, NULL, &why) != 0) {
+			*ret_answer = answer_error(why.code, "%s", why.text);
+			return 0;
+		}
+		int code = (origin.queue.size == 0 || is_in_queue(holder, origin.queue)) &&
+		                           flow_keeps_queue(&origin, holder)
+		                   ? running_debounce(machine, holder, &origin, command->start->debounce_ms,
+		                                      command->start->debounce_max_ms)
 		                   : 0;
 		if (code != 0)
 			return catalog_failed(machine, code, error);
@@ -480,6 +548,8 @@ static void write_answer(struct json_writer *json, const struct answer *answer)
 	json_begin_object(json, NULL);
 	if (!refused)
 		json_write_uint(json, "id", answer->number);
+	if (!refused && answer->text != NULL && start_warning_is_skip(answer->text->data))
+		json_write_bool(json, "skipped", true);
 	if (answer->text != NULL)
 		json_write_slice(json, refused ? "error" : "warning", text_slice(answer->text));
 	json_end_object(json);

@@ -31,6 +31,11 @@ int machine_start_instance(struct machine *machine, const struct instance_origin
 /* The two halves of that. */
 int instance_insert(struct machine *machine, const struct instance_origin *origin, struct running **ret_running);
 int running_begin_or_wait(struct machine *machine, struct running *running);
+/* Gives the arguments of a debounced start to an instance that has not begun, and renews its delay. */
+int running_debounce(struct machine *machine, struct running *running, const struct instance_origin *origin,
+                     msec debounce, msec debounce_max);
+/* Sets the timer that running_wake handles. */
+int running_set_own_timer(struct machine *machine, uint64_t instance, msec due);
 /* Whether a child in `queue` could not begin before `parent` has finished, so that the parent must not await it. */
 bool queue_refuses_child(const struct running *parent, struct slice queue);
 

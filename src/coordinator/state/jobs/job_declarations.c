@@ -11,6 +11,7 @@
 #include "coordinator/state/owners.h"
 #include "records/name_patterns.h"
 #include "workflow/code/declaration.h"
+#include "workflow/code/start_rules.h"
 
 #include <assert.h>
 
@@ -307,6 +308,10 @@ static int check_owners(const struct machine *machine, const struct build *build
 		if (machine->version >= FEATURE_LASTING_PROBLEMS && notice_owns_name(name->declared->name))
 			return error_set(error, ERR_DENIED, "permission denied: %.*s is reserved for notices",
 			                 SLICE_ARGS(name->declared->name));
+		if (declaration->scope.data != NULL &&
+		    start_rules_check_scope(name->declared, name_prefix(build->definition->name), declaration->scope,
+		                            error) != 0)
+			return ERR_DENIED;
 		if (takes_over_outside_scope(machine, build, name->declared))
 			return error_set(
 				error, ERR_DENIED,

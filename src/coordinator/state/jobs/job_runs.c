@@ -1,3 +1,4 @@
+#include "coordinator/state/instances/flow_control.h"
 #include "coordinator/state/instances/internal.h"
 #include "coordinator/state/jobs/internal.h"
 #include "catalog/tables/jobs/projects.h"
@@ -62,7 +63,7 @@ int job_workflow_finished(struct machine *machine, uint64_t instance, const char
 }
 
 /* The run and its instance are created by one command, so there is exactly one instance for each run. The run fails if
- * the workflow has changed so that the arguments no longer fit. */
+ * the workflow has changed so that the arguments no longer fit, and is stopped if flow control creates no instance. */
 static int start_workflow_run(struct machine *machine, struct job *periodic, const struct definition *definition,
                               msec due, struct slice key, struct job **ret_run)
 {
@@ -80,10 +81,17 @@ static int start_workflow_run(struct machine *machine, struct job *periodic, con
 	                    ? job_workflow_args(machine->version, definition->job, workflow, due, &args, &error) == 0
 	                    : error_set(&error, ERR_NOT_FOUND, "it is no longer a workflow") == 0;
 	fits = fits && definition_check_unpruned(registry_find(machine->registry, name, 0), &error) == 0;
+	const struct instance_origin wanted = {.workflow = workflow, .args = buffer_slice(&args)};
+	struct stand_in stand_in = {0};
+	fits = fits && flow_check(machine, &wanted, NULL, &error) == 0;
+	if (fits && (code = flow_find(machine, &wanted, &stand_in)) != 0) {
+		buffer_finish(&args);
+		return code;
+	}
 	struct job_origin origin = {.key = key, .parent = periodic->id};
 	if (fits) {
 		origin.args = buffer_slice(&args);
-		origin.call.instance = machine->next_instance;
+		origin.call.instance = stand_in.id == 0 ? machine->next_instance : 0;
 	}
 	code = job_create(machine, definition, &origin, ret_run);
 	job_run_link(periodic, *ret_run);
@@ -92,7 +100,13 @@ static int start_workflow_run(struct machine *machine, struct job *periodic, con
 			BODY_START(.process = to_bytes(name), .version = version, .args = to_bytes(origin.args)),
 			.started_by = to_bytes(started_by_slice((*ret_run)->started_by)));
 		code = apply_start(machine, &start, FROM_CLIENT, &answer, &error);
-		assert(code != 0 || answer.number == origin.call.instance);
+		assert(code != 0 || answer.number == (stand_in.id != 0 ? stand_in.id : origin.call.instance));
+		if (code == 0 && stand_in.id != 0) {
+			error_set(&error, ERR_CONFLICT, "the start was %s, because workflow %llu has not finished",
+			          stand_in.skipped ? "skipped" : "debounced", (unsigned long long)stand_in.id);
+			(*ret_run)->error = text_create(slice_of(error.text));
+			code = job_finish(machine, *ret_run, JOB_STOPPED);
+		}
 	} else if (code == 0) {
 		error_prefix(&error, "cannot start workflow %.*s", SLICE_ARGS(name));
 		(*ret_run)->error = text_create(slice_of(error.text));

@@ -18,11 +18,11 @@
 #include "wire/start.h"
 #include "workflow/code/members.h"
 #include "workflow/code/signature.h"
+#include "workflow/code/start_rules.h"
 
 #include <inttypes.h>
 
 #define PRIORITY_MAX 1000
-#define DEBOUNCES_BY_DEFAULT 10
 #define DELAY_MAX_MS (UINT64_C(100) * 365 * 24 * 3600 * 1000) /* 100 years */
 #define TIME_MIN_MS UINT64_C(100000000000)                    /* 1973; a lower number is a time in seconds */
 

@@ -1,0 +1,58 @@
+// The options of a workflow or task that say when it starts, and what its failure starts.
+import { nameOf, wholeNumber, type Workflow } from "./definitions.js";
+import { checkEvent } from "./events.js";
+
+export const TRIGGERS = ["onFailure", "on"];
+export const FLOW_CONTROL = ["limitBy", "concurrency", "rate", "debounceMs", "debounceMaxMs", "whenBusy"];
+
+/** The arguments of the workflow or task that `onFailure` names. */
+export interface FailedInstance {
+  instance: number;
+  workflow: string;
+  key: string | null;
+  /** They are plain JSON, or null if they are encrypted or too large. */
+  args: Record<string, unknown> | null;
+  error: string;
+}
+
+export interface Triggers {
+  /** A workflow or task that each failure starts, with a FailedInstance as its arguments. */
+  onFailure?: string | Workflow<never>;
+  /** The names of events that start it, with the arguments `event`, `key` and `value`. */
+  on?: string | readonly string[];
+}
+
+export interface FlowControl {
+  /** The name of an argument. The other options then apply to each of its values. */
+  limitBy?: string;
+  /** The most instances that may run at a time. Those with a higher priority begin first. */
+  concurrency?: number;
+  /** The most instances that may begin in a period, such as "10/m". */
+  rate?: string;
+  /** Begin when no start has come for this long, with the arguments of the last one. */
+  debounceMs?: number;
+  /** But at most this long after the first one. The default is ten times `debounceMs`. */
+  debounceMaxMs?: number;
+  /** While an instance has not finished, skip a start, or let it replace that instance. */
+  whenBusy?: "skip" | "replace";
+}
+
+export function triggerMembers({ onFailure, on }: Triggers): object {
+  return {
+    on_failure: onFailure === undefined ? undefined : nameOf(onFailure),
+    on: on === undefined ? undefined : [on].flat().map(checkEvent),
+  };
+}
+
+/** The cluster checks the values when the worker declares the workflow. */
+export function flowMembers(options: FlowControl): object | undefined {
+  const flow = {
+    limit_by: options.limitBy,
+    concurrency: options.concurrency,
+    rate: options.rate,
+    debounce_ms: wholeNumber("debounceMs", options.debounceMs),
+    debounce_max_ms: wholeNumber("debounceMaxMs", options.debounceMaxMs),
+    when_busy: options.whenBusy,
+  };
+  return Object.values(flow).some((value) => value !== undefined) ? flow : undefined;
+}

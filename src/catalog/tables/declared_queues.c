@@ -1,0 +1,43 @@
+/* See declared_queues.h. */
+#include "catalog/tables/declared_queues.h"
+
+#include "catalog/statement.h"
+
+int catalog_queue_place(struct catalog *catalog, struct slice queue, uint64_t instance, uint64_t position)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_QUEUE_PLACE, sql_number(instance), sql_name(queue),
+	                     sql_number(position));
+}
+
+int catalog_queue_position(struct catalog *catalog, uint64_t instance, uint64_t *ret_position)
+{
+	return STATEMENT_NUMBER(catalog, STATEMENT_QUEUE_POSITION, ret_position, sql_number(instance));
+}
+
+int catalog_queue_count(struct catalog *catalog, struct slice queue, uint64_t below, uint64_t *ret_count)
+{
+	return STATEMENT_NUMBER(catalog, STATEMENT_QUEUE_COUNT, ret_count, sql_name(queue), sql_number(below));
+}
+
+int catalog_queue_next(struct catalog *catalog, struct slice queue, uint64_t from, uint64_t below, uint64_t *ret_id)
+{
+	return STATEMENT_NUMBER(catalog, STATEMENT_QUEUE_NEXT, ret_id, sql_name(queue), sql_number(from),
+	                        sql_number(below));
+}
+
+int catalog_queue_last(struct catalog *catalog, struct slice queue, uint64_t *ret_id)
+{
+	return STATEMENT_NUMBER(catalog, STATEMENT_QUEUE_LAST, ret_id, sql_name(queue));
+}
+
+int catalog_queue_older(struct catalog *catalog, struct slice queue, uint64_t id, uint64_t *ret_id)
+{
+	return STATEMENT_NUMBER(catalog, STATEMENT_QUEUE_OLDER, ret_id, sql_name(queue), sql_number(id));
+}
+
+int catalog_queue_rate(struct catalog *catalog, struct slice group, uint64_t value, msec after, uint32_t count,
+                       uint64_t *ret_first)
+{
+	return STATEMENT_NUMBER(catalog, STATEMENT_QUEUE_RATE, ret_first, sql_name(group), sql_number(value),
+	                        sql_number(after), sql_number(count));
+}

@@ -1,0 +1,19 @@
+/* The queries on queue_entry and rate_value_window for the queues that workflows declare. The positions are those of
+ * coordinator/state/instances/declared_queues.c. A function that finds no instance gives 0. */
+#ifndef CLUSTERD_CATALOG_DECLARED_QUEUES_H
+#define CLUSTERD_CATALOG_DECLARED_QUEUES_H
+
+#include "catalog/catalog.h"
+
+int catalog_queue_place(struct catalog *catalog, struct slice queue, uint64_t instance, uint64_t position);
+int catalog_queue_position(struct catalog *catalog, uint64_t instance, uint64_t *ret_position);
+int catalog_queue_count(struct catalog *catalog, struct slice queue, uint64_t below, uint64_t *ret_count);
+int catalog_queue_next(struct catalog *catalog, struct slice queue, uint64_t from, uint64_t below, uint64_t *ret_id);
+int catalog_queue_last(struct catalog *catalog, struct slice queue, uint64_t *ret_id);
+/* Finds the newest instance of the queue that is older than `id`. */
+int catalog_queue_older(struct catalog *catalog, struct slice queue, uint64_t id, uint64_t *ret_id);
+/* Gives the time of the first start after `after` if there are at least `count` such starts, and otherwise 0. */
+int catalog_queue_rate(struct catalog *catalog, struct slice group, uint64_t value, msec after, uint32_t count,
+                       uint64_t *ret_first);
+
+#endif

@@ -1,0 +1,211 @@
+/* An event becomes a start for each workflow that declares it, and a signal for each open wait with its name and key. One
+ * command does all of that, and it finds and checks every receiver before it changes anything. Nothing else is stored
+ * about an event, so a wait that opens later does not get it. */
+#include "coordinator/state/instances/emitting.h"
+
+#include "base/json.h"
+#include "base/json_writer.h"
+#include "base/memory.h"
+#include "catalog/tables/event_waits.h"
+#include "catalog/tables/replay.h"
+#include "coordinator/state/functions/code_internal.h"
+#include "coordinator/state/instances/flow_control.h"
+#include "coordinator/state/instances/signals.h"
+#include "coordinator/state/jobs/job_builds.h"
+#include "records/events.h"
+#include "workflow/code/start_rules.h"
+
+#define EVENT_LABEL "clusterd/event"
+
+struct subscriber {
+	const struct definition *workflow;
+};
+
+struct emission {
+	struct machine *machine;
+	const Log__Entry *command;
+	struct slice prefix, name, key;
+	struct buffer signal, offered, args, labels;
+	struct subscriber *subscribers;
+	size_t subscriber_count, subscriber_capacity;
+	uint64_t *waits; /* This has the instance of each wait. */
+	size_t wait_count;
+	uint32_t started, woken;
+};
+
+/* A workflow that the current build of its job has dropped gets no more events. */
+static void note_subscriber(void *context, const struct definition *workflow)
+{
+	struct emission *event = context;
+	bool declares = false;
+	for (uint32_t i = 0; workflow->rules != NULL && i < workflow->rules->event_count; i++)
+		declares = declares || slice_equal(workflow->rules->events[i], event->name);
+	if (!declares || !slice_equal(name_prefix(workflow->name), event->prefix))
+		return;
+	const struct build_name *owner = machine_name_owner(event->machine, workflow->name);
+	if (owner != NULL && owner->build->state == BUILD_OLD)
+		return;
+	mem_grow(event->subscribers, event->subscriber_capacity, event->subscriber_count + 1);
+	event->subscribers[event->subscriber_count++].workflow = workflow;
+}
+
+static int find_receivers(struct emission *event)
+{
+	struct json_writer json = {.out = &event->offered};
+	json_begin_object(&json, NULL);
+	json_write_slice(&json, "event", event->name);
+	json_write_raw(&json, "key", event->key);
+	json_write_raw(&json, "value", to_slice(event->command->emit->value));
+	json_end_object(&json);
+	buffer_format(&event->signal, EVENT_WAIT_PREFIX "%.*s", SLICE_ARGS(event->name));
+	buffer_format(&event->labels, "{\"" EVENT_LABEL "\":\"%.*s\"}", SLICE_ARGS(event->name));
+	registry_each_newest(event->machine->registry, note_subscriber, event);
+	event->waits = mem_array(EVENT_RECEIVERS_MAX + 1, sizeof *event->waits);
+	int count = machine_flush_calls(event->machine);
+	if (count == 0)
+		count = catalog_event_waits(event->machine->catalog, event->prefix, buffer_slice(&event->signal),
+		                            event->key, EVENT_RECEIVERS_MAX + 1, event->waits);
+	event->wait_count = count > 0 ? (size_t)count : 0;
+	return count < 0 ? count : 0;
+}
+
+static int prepare_start(struct emission *event, const struct definition *workflow, struct instance_origin *ret_origin,
+                         struct error *why)
+{
+	int code = start_rules_select_args(event->machine->version, workflow, buffer_slice(&event->offered),
+	                                   &event->args, why);
+	*ret_origin = (struct instance_origin){
+		.workflow = workflow,
+		.args = buffer_slice(&event->args),
+		.args_types = to_slice(event->command->emit->args_types),
+		.started_by = to_slice(event->command->started_by),
+		.traceparent = to_slice(event->command->traceparent),
+		.labels = buffer_slice(&event->labels),
+	};
+	if (code == 0)
+		code = value_check_size(event->machine, "the arguments", ret_origin->args, why);
+	if (code == 0)
+		code = flow_check(event->machine, ret_origin, NULL, why);
+	return code != 0 ? error_prefix(why, "the event cannot start %.*s", SLICE_ARGS(workflow->name)) : 0;
+}
+
+static int check_receivers(struct emission *event, struct error *why)
+{
+	const Log__Emit *body = event->command->emit;
+	size_t count = event->subscriber_count + event->wait_count;
+	struct instance_origin unused;
+	if (count > EVENT_RECEIVERS_MAX)
+		return error_set(why, ERR_LIMIT,
+		                 "the event has more than %d receivers, so it was not emitted; divide the waits among "
+		                 "several keys",
+		                 EVENT_RECEIVERS_MAX);
+	if (count * (body->value.len + body->types.len) > EVENT_BYTES_MAX)
+		return error_set(
+			why, ERR_LIMIT,
+			"the %zu receivers of the event would get more than %u MiB in all, so it was not emitted; "
+			"send a smaller value",
+			count, EVENT_BYTES_MAX >> 20);
+	int code = 0;
+	for (size_t i = 0; i < event->subscriber_count && code == 0; i++)
+		code = prepare_start(event, event->subscribers[i].workflow, &unused, why);
+	return code;
+}
+
+/* Counts the waits of an instance that still need a value. One whose timeout has fired needs none, and each earlier event
+ * that is queued behind the function's other messages will serve one. Returns that number or an ERR_. */
+static int count_unserved(const struct emission *event, const struct running *running)
+{
+	struct slice signal = buffer_slice(&event->signal);
+	int open = 0, queued = 0, more = 0;
+	for (const struct call *call = running->calls; call != NULL; call = call->next) {
+		if (call->kind == INSTANCE_CALL_SIGNAL && call->state == CALL_RUNNING && call->attempt == 0 &&
+		    wait_matches(event->machine, call, signal, event->key)) {
+			open++;
+			more |= call->queued_seq != 0;
+		}
+	}
+	while (more == 1 && queued < open &&
+	       (more = catalog_signals_exceed(event->machine->catalog, running->id, signal, event->key,
+	                                      (uint32_t)queued, INT64_MAX)) == 1)
+		queued++;
+	return more < 0 ? more : open - queued;
+}
+
+static int wake(struct emission *event, uint64_t id, struct error *error)
+{
+	const Log__Emit *body = event->command->emit;
+	const Log__Entry signal = LOG_ENTRY(BODY_SIGNAL(.instance = id, .name = to_bytes(buffer_slice(&event->signal)),
+	                                                .key = to_bytes(event->key), .value = body->value,
+	                                                .types = body->types),
+	                                    .traceparent = event->command->traceparent);
+	struct running *running;
+	int code = machine_load(event->machine, id, &running, error);
+	if (code != 0 || running == NULL || !runs_code(running))
+		return code;
+	int count = count_unserved(event, running);
+	for (int i = 0; i < count && code == 0; i++) {
+		struct answer answer = {0};
+		code = apply_signal(event->machine, &signal, FROM_CLIENT, &answer, error);
+		event->woken += answer.code == 0;
+		text_release(answer.text);
+	}
+	return count < 0 ? code_catalog_error(event->machine, count, error) : code;
+}
+
+static int deliver(struct emission *event, struct error *error)
+{
+	int code = 0;
+	for (size_t i = 0; i < event->wait_count && code == 0; i++) {
+		if (i == 0 || event->waits[i] != event->waits[i - 1])
+			code = wake(event, event->waits[i], error);
+	}
+	for (size_t i = 0; i < event->subscriber_count && code == 0; i++) {
+		struct instance_origin origin;
+		bool started = false;
+		code = prepare_start(event, event->subscribers[i].workflow, &origin, error);
+		if (code == 0)
+			code = code_catalog_error(event->machine, flow_start(event->machine, &origin, &started), error);
+		event->started += started;
+	}
+	return code;
+}
+
+static int check_event(const struct machine *machine, const Log__Emit *body, struct error *why)
+{
+	if (event_name_check(name_short(to_slice(body->name)), why) != 0)
+		return why->code;
+	if (json_check(to_slice(body->key), why) != 0)
+		return error_prefix(why, "the key is not valid JSON (strings need \"quotes\")");
+	if (json_check(to_slice(body->value), why) != 0)
+		return error_prefix(why, "the value is not valid JSON (strings need \"quotes\")");
+	if (body->key.len > EVENT_KEY_MAX)
+		return error_set(why, ERR_LIMIT, "the key of an event can have at most %d bytes", EVENT_KEY_MAX);
+	return value_check_size(machine, "the value", to_slice(body->value), why);
+}
+
+int apply_emit(struct machine *machine, const Log__Entry *command, struct answer *ret_answer, struct error *error)
+{
+	struct slice name = to_slice(command->emit->name);
+	struct emission event = {
+		.machine = machine, .command = command, .prefix = name_prefix(name), .name = name_short(name)};
+	struct buffer key = BUFFER_EMPTY;
+	struct error why = {0};
+	int code = 0;
+	if (check_event(machine, command->emit, &why) == 0) {
+		event.key = signal_key(machine, json_trim(to_slice(command->emit->key)), &key);
+		code = code_catalog_error(machine, find_receivers(&event), error);
+	}
+	if (code == 0 && why.code == 0 && check_receivers(&event, &why) == 0)
+		code = deliver(&event, error);
+	buffer_clear(&key);
+	buffer_format(&key, "{\"started\":%u,\"woken\":%u}", event.started, event.woken);
+	/* With `existed`, an idempotency key keeps the text. */
+	*ret_answer = why.code != 0 ? answer_error(why.code, "%s", why.text)
+	                            : (struct answer){.existed = true, .text = text_create(buffer_slice(&key))};
+	struct buffer *buffers[] = {&key, &event.signal, &event.offered, &event.args, &event.labels};
+	for (size_t i = 0; i < sizeof buffers / sizeof *buffers; i++)
+		buffer_finish(buffers[i]);
+	mem_free(event.subscribers);
+	mem_free(event.waits);
+	return code;
+}

@@ -1,0 +1,10 @@
+/* Delivers an event to the workflows that declare it and to the waits for it. Private to the state machine. */
+#ifndef CLUSTERD_COORDINATOR_STATE_EMITTING_H
+#define CLUSTERD_COORDINATOR_STATE_EMITTING_H
+
+#include "coordinator/state/internal.h"
+
+/* The text of the answer is a refusal, after which nothing has changed, or else {"started": N, "woken": N}. */
+int apply_emit(struct machine *machine, const Log__Entry *command, struct answer *ret_answer, struct error *error);
+
+#endif

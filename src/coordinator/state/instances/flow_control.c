@@ -1,0 +1,147 @@
+/* Decides whether a start of a workflow with flow control creates an instance. The queue for its value of `limit_by` has
+ * all the unfinished instances with that value. The last of them takes the arguments of a debounced start if it has not
+ * begun, and otherwise makes the workflow busy. A replacement waits in that queue until the cancelled instances have ended. */
+#include "coordinator/state/instances/flow_control.h"
+
+#include "base/json.h"
+#include "catalog/tables/declared_queues.h"
+#include "coordinator/state/functions/code_internal.h"
+#include "coordinator/state/instances/cleanup.h"
+#include "coordinator/state/instances/control.h"
+#include "coordinator/state/instances/declared_queues.h"
+
+bool flow_keeps_queue(const struct instance_origin *origin, const struct running *holder)
+{
+	const struct start_rules *rules = flow_rules(origin->workflow);
+	struct buffer queue = BUFFER_EMPTY;
+	if (rules == NULL || holder->queue == NULL)
+		return true;
+	declared_queue_name(rules, origin->workflow->name, origin->args, &queue);
+	bool keeps = slice_equal(buffer_slice(&queue), text_slice(holder->queue));
+	buffer_finish(&queue);
+	return keeps;
+}
+
+int flow_check(const struct machine *machine, const struct instance_origin *origin, const struct running *parent,
+               struct error *why)
+{
+	const struct start_rules *rules = flow_rules(origin->workflow);
+	struct slice name = origin->workflow->name, value;
+	if (rules == NULL && declared_queue_rules(machine, origin->queue) != NULL)
+		return error_set(why, ERR_INVALID,
+		                 "the queue \"%.*s\" belongs to the flow control of a workflow; choose another name",
+		                 SLICE_ARGS(origin->queue));
+	if (rules == NULL)
+		return 0;
+	if (origin->queue.size != 0)
+		return error_set(why, ERR_INVALID,
+		                 "%.*s declares flow control, which chooses the queue of each instance; omit the queue",
+		                 SLICE_ARGS(name));
+	if (rules->debounce != 0 && origin->due_ms != 0)
+		return error_set(
+			why, ERR_INVALID,
+			"%.*s declares a debounce, so its start cannot have a time, a delay or its own debounce",
+			SLICE_ARGS(name));
+	if (rules->limits.limit_by.size != 0 && !json_member(origin->args, rules->limits.limit_by, &value))
+		return error_set(why, ERR_TYPE, "the argument has no member \"%.*s\", which `limit_by` names",
+		                 SLICE_ARGS(rules->limits.limit_by));
+	if (parent != NULL && parent->queue != NULL && rules->limits.concurrency != 0 &&
+	    flow_keeps_queue(origin, parent))
+		return error_set(
+			why, ERR_INVALID,
+			"the child could not begin in the queue \"%.*s\" before its parent has left it; detach "
+			"the child",
+			SLICE_ARGS(text_slice(parent->queue)));
+	return 0;
+}
+
+static int find_last(struct machine *machine, const struct start_rules *rules, const struct instance_origin *origin,
+                     struct running **ret_last)
+{
+	struct buffer queue = BUFFER_EMPTY;
+	struct error unused;
+	uint64_t id = 0;
+	*ret_last = NULL;
+	if (rules == NULL || (rules->debounce == 0 && rules->when_busy == WHEN_BUSY_WAIT))
+		return 0;
+	declared_queue_name(rules, origin->workflow->name, origin->args, &queue);
+	int code = catalog_queue_last(machine->catalog, buffer_slice(&queue), &id);
+	buffer_finish(&queue);
+	return code != 0 || id == 0 ? code : machine_load(machine, id, ret_last, &unused);
+}
+
+static struct stand_in stand_in_of(const struct machine *machine, const struct start_rules *rules,
+                                   const struct running *last)
+{
+	if (last != NULL && rules->debounce != 0 && running_waits(last) && last->step == 0)
+		return (struct stand_in){last->id, false};
+	if (last != NULL && rules->when_busy == WHEN_BUSY_SKIP && !running_is_ending(machine, last, SLICE("")))
+		return (struct stand_in){last->id, true};
+	return (struct stand_in){0};
+}
+
+int flow_find(struct machine *machine, const struct instance_origin *origin, struct stand_in *ret_stand_in)
+{
+	const struct start_rules *rules = flow_rules(origin->workflow);
+	struct running *last;
+	int code = find_last(machine, rules, origin, &last);
+	*ret_stand_in = stand_in_of(machine, rules, last);
+	return code;
+}
+
+static int cancel_replaced(struct machine *machine, uint64_t id, uint64_t successor, struct error *error)
+{
+	const Log__Entry cancel = ENTRY_CANCEL(.instance = id);
+	struct answer ignored = {0};
+	struct running *running;
+	int code = machine_load(machine, id, &running, error);
+	if (code != 0 || running == NULL || running->phase == PHASE_CANCELLING)
+		return code;
+	code = history_format(machine, id, "replaced", 0, "{\"instance\":%llu}", (unsigned long long)successor);
+	code = code != 0 ? code_catalog_error(machine, code, error) : apply_control(machine, &cancel, &ignored, error);
+	text_release(ignored.text);
+	return code;
+}
+
+/* It goes from the newest to the oldest, so that no instance gets a turn only to be cancelled. */
+static int replace_older(struct machine *machine, uint64_t successor, struct error *error)
+{
+	struct catalog_instance row;
+	int code = catalog_instance_read(machine->catalog, successor, &row);
+	if (code != 0)
+		return code_catalog_error(machine, code, error);
+	struct text *queue = text_create(row.queue);
+	for (uint64_t id = successor; code == 0 && id != 0;) {
+		code = code_catalog_error(machine, catalog_queue_older(machine->catalog, text_slice(queue), id, &id),
+		                          error);
+		if (code == 0 && id != 0)
+			code = cancel_replaced(machine, id, successor, error);
+	}
+	text_release(queue);
+	return code;
+}
+
+int flow_admit(struct machine *machine, struct instance_origin *origin, struct stand_in *ret_stand_in)
+{
+	const struct start_rules *rules = flow_rules(origin->workflow);
+	struct running *last;
+	int code = find_last(machine, rules, origin, &last);
+	*ret_stand_in = stand_in_of(machine, rules, last);
+	if (code != 0 || rules == NULL || ret_stand_in->skipped)
+		return code;
+	if (ret_stand_in->id != 0)
+		return running_debounce(machine, last, origin, rules->debounce, rules->debounce_max);
+	if (rules->debounce != 0)
+		origin->due_ms = machine->now + rules->debounce;
+	if (last != NULL && rules->when_busy == WHEN_BUSY_REPLACE)
+		code_defer(machine, replace_older, machine->next_instance);
+	return 0;
+}
+
+int flow_start(struct machine *machine, struct instance_origin *origin, bool *ret_started)
+{
+	struct stand_in stand_in;
+	int code = flow_admit(machine, origin, &stand_in);
+	*ret_started = stand_in.id == 0;
+	return code != 0 || stand_in.id != 0 ? code : machine_start_instance(machine, origin, &stand_in.id);
+}

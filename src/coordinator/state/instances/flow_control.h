@@ -1,0 +1,25 @@
+/* Applies the flow control that a workflow declares to a start. Private to the state machine. */
+#ifndef CLUSTERD_COORDINATOR_STATE_FLOW_CONTROL_H
+#define CLUSTERD_COORDINATOR_STATE_FLOW_CONTROL_H
+
+#include "coordinator/state/instances/starts.h"
+
+/* The instance that takes the place of a new one. */
+struct stand_in {
+	uint64_t id;  /* 0: there is none, and the caller must insert a new instance next. */
+	bool skipped; /* Otherwise the start was debounced. */
+};
+
+/* Fails if the options of a start conflict with the declaration. `parent` is the instance that would await it, or NULL. */
+int flow_check(const struct machine *machine, const struct instance_origin *origin, const struct running *parent,
+               struct error *why);
+/* Whether a debounced start would stay in the queue that `holder` has. */
+bool flow_keeps_queue(const struct instance_origin *origin, const struct running *holder);
+/* These return the catalog's code. The first changes nothing. The second debounces the instance that the first finds, or
+ * else delays `origin` and has the instances cancelled that it replaces. */
+int flow_find(struct machine *machine, const struct instance_origin *origin, struct stand_in *ret_stand_in);
+int flow_admit(struct machine *machine, struct instance_origin *origin, struct stand_in *ret_stand_in);
+/* Starts an instance for an event or a failure. `ret_started` is false if another instance stands in for it. */
+int flow_start(struct machine *machine, struct instance_origin *origin, bool *ret_started);
+
+#endif
