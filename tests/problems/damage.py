@@ -452,6 +452,7 @@ class Damages(NodeTest):
             self.ctl("node drain c")
             stop(self.nodes["c"])
             self.ctl("job scale api 2")
+            self.ctl("job rebalance api --wait")
             time.sleep(15)
             self.boot("c")
             self.await_alive("c")

@@ -21,7 +21,7 @@ from history import Line, clock, read
 MINUTE = 60
 # These cannot be why orders fail.
 HARMLESS = {"backup_failed", "backup_overdue", "repository_damaged", "volume_unprotected", "snapshot_failing",
-            "disk_low", "node_repaired", "node_refused", "log_forwarding", "notices_failing"}
+            "disk_low", "node_repaired", "node_refused", "log_forwarding", "notices_failing", "replicas_together"}
 Period = tuple[float, float]
 
 
@@ -63,8 +63,10 @@ def unexplained_outages(attempts: list[Line], events: list[Line], answers: list[
 def false_alarms(events: list[Line], answers: list[Answer]) -> Iterator[str]:
     for first, last in periods(events, ["recovered"], ["disturbed"]):
         for answer in answers:
-            if answer.problems and first < answer.asked and answer.answered < last:
-                listed = "; ".join("{kind} {subject}: {cause}".format(**problem) for problem in answer.problems)
+            # Replicas that share a node after a recovery become a problem only when problem_after has passed.
+            alarms = [problem for problem in answer.problems or [] if problem["kind"] != "replicas_together"]
+            if alarms and first < answer.asked and answer.answered < last:
+                listed = "; ".join("{kind} {subject}: {cause}".format(**problem) for problem in alarms)
                 yield f"all was well at {clock(answer.asked)}, but it listed {listed}"
                 break
 

@@ -71,6 +71,7 @@ follow_remedy() { # KIND SUBJECT CAUSE REMEDY
 		run_printed attempt "workflow retry" "$4"
 		;;
 	volume_in_doubt) [[ $3 == *"is missing"* ]] || run_printed attempt "volume delete" "$4" ;; # The other replicas are newer.
+	replicas_together) run_printed attempt "job rebalance" "$4" ;;
 	backup_failed) run_printed attempt "backup run" "$4" ;;
 	backup_overdue) run_printed attempt "backup resume" "$4" ;;
 	esac

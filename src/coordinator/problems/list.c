@@ -74,6 +74,8 @@ static const struct kind {
 		"Correct the cause, which `clusterctl logs $J` may show, and run the job again. `clusterctl job start $W` "
 		"does that with the same definition. If it is no longer needed, run: "
 		"clusterctl job stop $W"},
+	[PROBLEM_REPLICAS_TOGETHER] = {"replicas_together", false, false,
+		"If they may share a node, give the job `placement = pack`. To spread them, run: clusterctl job rebalance $J"},
 	[PROBLEM_PARTITION_MISSING] = {"partition_missing", false, false,
 		"Subscribers wait for every partition. `clusterctl job status $J` shows whether a task is down. If the job "
 		"was scaled, its tasks must restart together: stop it, and start it again."},

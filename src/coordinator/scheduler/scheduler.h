@@ -239,15 +239,18 @@ struct scheduler_home {
 	uint64_t node; /* 0: none */
 	bool required;
 	uint64_t later; /* without `node`: the one that has its volumes, which are still in use; 0: none */
+	bool yields;    /* The task does not return if a node with room has fewer tasks of its job. */
 };
 typedef struct scheduler_home scheduler_home_finder(void *context, uint64_t job, uint32_t task);
 void scheduler_set_homes(struct scheduler *scheduler, scheduler_home_finder *find, void *context);
 /* The nodes on which a task has recently failed, the latest first. It goes to one of them only if no other node has
- * room, and then to the one whose failure is the oldest. The tasks of a group must all get the same answer. */
+ * room, and then to the one whose failure is the oldest. The tasks of a group must all get the same answer.
+ * A node is listed once for each failure. */
 #define SCHEDULER_FAILURES_MAX 8U
 struct scheduler_failures {
 	uint64_t nodes[SCHEDULER_FAILURES_MAX];
 	uint32_t count;
+	uint32_t tolerated; /* Spreading matters more than a single failure among this many at the start of the list. */
 };
 typedef struct scheduler_failures scheduler_failure_finder(void *context, uint64_t job, uint32_t task);
 void scheduler_set_failures(struct scheduler *scheduler, scheduler_failure_finder *find, void *context);
@@ -255,6 +258,8 @@ void scheduler_set_failures(struct scheduler *scheduler, scheduler_failure_finde
 void scheduler_job_wake(struct scheduler *scheduler, uint64_t job);
 /* Whether a node with room for a task of the job has at least two fewer of its tasks than another node. */
 bool scheduler_is_uneven(const struct scheduler *scheduler, uint64_t job);
+/* Whether several tasks of the job share a node, while a node with room has none. */
+bool scheduler_is_crowded(const struct scheduler *scheduler, uint64_t job);
 /* Whether the node suits this task, and now has room for `count` such tasks beside the reservations of other jobs. max_per_node is not
  * considered. */
 bool scheduler_can_take(struct scheduler *scheduler, uint64_t node, uint64_t job, const struct job_settings *settings,

@@ -27,6 +27,17 @@ static bool suits(const struct scheduler *scheduler, struct job *job, uint32_t t
 	       (task < settings->node_count && job_pins(scheduler, job)[task] == slot);
 }
 
+static bool has_emptier_node(const struct scheduler *scheduler, const struct job *job, uint32_t than)
+{
+	const uint64_t *bits = job->shape->class->bits;
+	uint32_t end = scheduler->slot_count;
+	for (uint32_t slot = bits_next(bits, 0, end); slot < end; slot = bits_next(bits, slot + 1, end)) {
+		if (tally(scheduler, job, slot) < tally(scheduler, job, than) && job_fits(scheduler, job, slot))
+			return true;
+	}
+	return false;
+}
+
 uint32_t home_slot(const struct scheduler *scheduler, struct job *job, uint32_t task, bool *ret_required)
 {
 	struct scheduler_home home = {0};
@@ -37,6 +48,8 @@ uint32_t home_slot(const struct scheduler *scheduler, struct job *job, uint32_t 
 		slot = task < job->settings->node_count ? job_pins(scheduler, job)[task] : NO_SLOT;
 		home.required = true;
 	}
+	if (home.yields && slot != NO_SLOT && has_emptier_node(scheduler, job, slot))
+		slot = NO_SLOT;
 	*ret_required = home.required;
 	return suits(scheduler, job, task, slot) ? slot : NO_SLOT;
 }

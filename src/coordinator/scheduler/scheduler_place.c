@@ -44,6 +44,15 @@ static uint32_t penalty(const struct scheduler_failures *failures, const struct 
 	return failures->count - at;
 }
 
+/* The same, but 0 for a single failure that is tolerated. */
+static uint32_t grave_penalty(const struct scheduler_failures *failures, const struct node *node)
+{
+	uint32_t weight = 0;
+	for (uint32_t at = 0; at < failures->count; at++)
+		weight += failures->nodes[at] != node->id ? 0 : at < failures->tolerated ? 1 : 2;
+	return weight > 1 ? penalty(failures, node) : 0;
+}
+
 /* --- the best of some ----------------------------------------------------------------------------------------------- */
 
 /* What is remembered of the nodes that were looked at for one task. */
@@ -53,6 +62,7 @@ struct look {
 	bool spread; /* else the fullest one */
 	uint32_t seen;
 	uint32_t slot; /* the best; NO_SLOT */
+	uint32_t grave_penalty;
 	uint32_t penalty;
 	uint32_t tally;
 	uint64_t used;
@@ -77,10 +87,12 @@ static bool is_better(const struct look *look, const struct look *than)
 {
 	if (than->slot == NO_SLOT)
 		return true;
-	if (look->penalty != than->penalty)
-		return look->penalty < than->penalty;
+	if (look->grave_penalty != than->grave_penalty)
+		return look->grave_penalty < than->grave_penalty;
 	if (look->spread && look->tally != than->tally)
 		return look->tally < than->tally;
+	if (look->penalty != than->penalty)
+		return look->penalty < than->penalty;
 	if (look->used != than->used)
 		return look->spread ? look->used < than->used : look->used > than->used;
 	return look->neighbours < than->neighbours;
@@ -93,6 +105,7 @@ static void consider(const struct scheduler *scheduler, struct look *look, uint3
 	struct look other = *look;
 	bool asks = request->cpu > 0 || request->memory > 0 || request->resources.count > 0;
 	other.slot = slot;
+	other.grave_penalty = grave_penalty(look->failures, node);
 	other.penalty = penalty(look->failures, node);
 	other.tally = look->spread ? tally(scheduler, look->job, slot) : 0;
 	/* One that asks for nothing fills nothing: it goes where the fewest are. */
@@ -315,12 +328,13 @@ uint32_t find_for_replacement(struct scheduler *scheduler, struct job *job, cons
 		if (slot == old->node)
 			table_add(&scheduler->tallies, pair_key(job->tally_slot, slot), 1);
 	}
-	*ret_is_suspect = look.slot != NO_SLOT && penalty(&failures, scheduler->nodes[look.slot]) >
-	                                                  penalty(&failures, scheduler->nodes[old->node]);
+	*ret_is_suspect = look.slot != NO_SLOT &&
+	                  look.grave_penalty > grave_penalty(&failures, scheduler->nodes[old->node]);
 	return look.slot;
 }
 
-bool scheduler_is_uneven(const struct scheduler *scheduler, uint64_t id)
+/* Whether a node with room has at most `limit` tasks of the job, and at least two fewer than another node. */
+static bool is_uneven(const struct scheduler *scheduler, uint64_t id, uint32_t limit)
 {
 	const struct job *job = scheduler_job_find(scheduler, id);
 	uint32_t most = 0;
@@ -333,7 +347,17 @@ bool scheduler_is_uneven(const struct scheduler *scheduler, uint64_t id)
 		if (there < fewest && bit_get(job->shape->class->bits, slot) && job_fits(scheduler, job, slot))
 			fewest = there;
 	}
-	return most > 1 && fewest < most - 1;
+	return most > 1 && fewest < most - 1 && fewest <= limit;
+}
+
+bool scheduler_is_uneven(const struct scheduler *scheduler, uint64_t id)
+{
+	return is_uneven(scheduler, id, UINT32_MAX);
+}
+
+bool scheduler_is_crowded(const struct scheduler *scheduler, uint64_t id)
+{
+	return is_uneven(scheduler, id, 0);
 }
 
 /* --- whole or not at all -------------------------------------------------------------------------------------------- */

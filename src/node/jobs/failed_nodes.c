@@ -52,7 +52,7 @@ static struct scheduler_failures find_for_step(const struct node *node, const st
 	const struct node_use *use = call != NULL && call->state == CALL_READY && call->node != NULL
 	                                     ? homes_live_node(node, call->node->data)
 	                                     : NULL;
-	return use != NULL ? (struct scheduler_failures){{use->id}, 1} : (struct scheduler_failures){0};
+	return use != NULL ? (struct scheduler_failures){{use->id}, .count = 1} : (struct scheduler_failures){0};
 }
 
 struct scheduler_failures failed_nodes_find(void *context, uint64_t id, uint32_t task)
@@ -68,6 +68,9 @@ struct scheduler_failures failed_nodes_find(void *context, uint64_t id, uint32_t
 	                                                   : find_for_task(node->catalog, job, task, failures.nodes);
 	/* This is only a preference, so a failed read must not keep the task from running. */
 	failures.count = count > 0 ? (uint32_t)count : 0;
+	const struct job_settings *settings = job_placed_definition(job)->job;
+	if (settings->type == JOB_SERVICE && settings->placement == JOB_SPREAD && !settings->group)
+		failures.tolerated = failures.count;
 	failures.count += (uint32_t)failing_nodes_avoided(node, failures.nodes + failures.count,
 	                                                  SCHEDULER_FAILURES_MAX - failures.count);
 	return failures;

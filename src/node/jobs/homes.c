@@ -146,6 +146,7 @@ struct scheduler_home homes_find(void *context, uint64_t id, uint32_t task)
 		return (struct scheduler_home){.node = use->id, .required = true};
 	if (find_path_home(node, definition, task, &home) || home.node != 0)
 		return home;
+	home.yields = rebalance_moves_tasks(job);
 	/* This is only a preference, so a failed read must not keep the task from running. */
 	return catalog_task_last_node(node->catalog, id, task, 0, &home.node) == 0 ? home : (struct scheduler_home){0};
 }

@@ -278,6 +278,10 @@ static int look_at_service(const struct node *node, const struct job *job, struc
 	explain_checks(node, job, facts.none_serves && facts.healthy + facts.unplaced >= facts.desired, &checks);
 	facts.why_unhealthy = buffer_slice(&checks);
 	verdicts_describe(node, job, &facts);
+	if (facts.healthy >= facts.desired && rebalance_is_needed(node, job))
+		problem_add(list, PROBLEM_REPLICAS_TOGETHER, facts.name,
+		            "several of its tasks share a node, while another node has room and runs none")
+			->job = job->id;
 	rule_job(list, &facts);
 	buffer_finish(&checks);
 	buffer_finish(&why);

@@ -423,6 +423,13 @@ scheduler_failure_finder failed_nodes_find; /* its context is the node */
 /* On another node, such a task could start without the files that it has been using. */
 bool job_may_use_local_data(const struct job_settings *settings);
 
+/* rebalance.c */
+/* Whether the job's tasks normally return to their nodes, but may leave them in the present rollout. */
+bool rebalance_moves_tasks(const struct job *job);
+bool rebalance_is_under_way(const struct node *node, const struct job *job); /* and one of them still has to */
+/* Whether tasks share a node needlessly, and `job rebalance` would separate them. */
+bool rebalance_is_needed(const struct node *node, const struct job *job);
+
 /* avoided_nodes.c */
 void avoided_nodes_tell(struct node *node, const struct job *job); /* after the scheduler has got the job */
 /* Call this when a task or a replacement begins to wait. It ignores jobs other than services. */

@@ -149,6 +149,7 @@ enum image_state pulls_prepare(struct node *node, const struct allocation *old, 
 	if (settings->isolation.image.name.size == 0 || node->host->images.pull == NULL)
 		return IMAGE_READY;
 	bool returns = settings->volume_count > 0 ? homes_hold(node, old) : job_has_homes(settings);
+	returns = returns && !rebalance_is_under_way(node, old->job);
 	size_t count = scheduler_destinations(node->placing->scheduler, old->id, settings, returns, &members);
 	for (size_t i = 0; i < count && state != IMAGE_FAILED; i++) {
 		const struct node_use *use = machine_node(node->machine, members[i]);

@@ -275,7 +275,8 @@ static void replace_next(const struct review *review)
 		turn++;
 	const struct allocation *next = review->candidate[turn];
 	bool trial = review->rolling && review->progress.outdated > 0; /* the new version still has to prove itself */
-	uint32_t limit = review->job->definition->job->group || review->any_stale ? 1 : review->policy->max_parallel;
+	bool is_serial = review->job->definition->job->group || review->any_stale || rebalance_is_under_way(review->node, review->job);
+	uint32_t limit = is_serial ? 1 : review->policy->max_parallel;
 	/* The replicas that are left may be just enough for a quorum. A group gets its missing tasks only by restarting. */
 	bool counts_missing = review->job->definition->job->serves.kind != JOB_CHECK_NONE && turn != TURN_UNHEALTHY &&
 	                      !review->job->definition->job->group;

@@ -52,9 +52,18 @@ static void assert_tries_nodes_in_turn(struct placing_world *world, const char *
 	}
 }
 
-static void spread_task_tries_nodes_in_turn(void **state)
+static void single_task_tries_nodes_in_turn(void **state)
 {
-	assert_tries_nodes_in_turn(*state, SERVICE("count = 3"));
+	assert_tries_nodes_in_turn(*state, SERVICE(""));
+}
+
+static void replica_joins_another_only_after_two_failures(void **state)
+{
+	struct placing_world *world = *state;
+	run_job(world, SERVICE("count = 3"));
+	uint64_t own = end(world, task(world, 0));
+	assert_int_equal(end(world, task(world, 0)), own);
+	assert_int_not_equal(task(world, 0)->node, own);
 }
 
 static void packed_task_tries_nodes_in_turn(void **state)
@@ -88,7 +97,7 @@ static void whole_group_avoids_the_node(void **state)
 		assert_int_not_equal(task(world, i)->node, broken);
 }
 
-static void second_replacement_in_a_drain_avoids_the_node(void **state)
+static void third_replacement_in_a_drain_avoids_the_node(void **state)
 {
 	struct placing_world *world = *state;
 	run_job(world, SERVICE("count = 2"));
@@ -101,6 +110,8 @@ static void second_replacement_in_a_drain_avoids_the_node(void **state)
 	node_fixture_pass(&world->fixture, 2000);
 	assert_non_null(old->replacement);
 	uint64_t broken = end(world, old->replacement);
+	node_fixture_pass(&world->fixture, 2000);
+	assert_int_equal(end(world, old->replacement), broken); /* It is the only node without a task. */
 	node_fixture_pass(&world->fixture, 2000);
 	assert_non_null(old->replacement);
 	assert_int_not_equal(old->replacement->node, broken);
@@ -147,12 +158,13 @@ static void task_with_a_host_mount_returns(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(spread_task_tries_nodes_in_turn),
+		TEST(single_task_tries_nodes_in_turn),
+		TEST(replica_joins_another_only_after_two_failures),
 		TEST(packed_task_tries_nodes_in_turn),
 		TEST(random_task_tries_nodes_in_turn),
 		TEST(new_leader_knows_the_failures),
 		TEST(whole_group_avoids_the_node),
-		TEST(second_replacement_in_a_drain_avoids_the_node),
+		TEST(third_replacement_in_a_drain_avoids_the_node),
 		TEST(task_returns_if_no_other_node_has_room),
 		TEST(task_that_stops_first_returns),
 		TEST(task_with_a_writable_path_returns),
