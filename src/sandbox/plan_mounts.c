@@ -167,7 +167,8 @@ static void share_declared(struct planner *planner, const char *name, const char
 	         (writable || !is_allowed(planner, real, &request->allowed_read_only)))
 		plan_fail(failure, 0, "this node does not allow the %s path %s; see its option sandbox-%s", setting,
 		          real, writable ? "writable" : "read-only");
-	else if (real[0] != '/' || path_within("/dev", real) || path_within(real, "/proc"))
+	else if (real[0] != '/' || path_within("/dev", real) ||
+	         (path_within(real, "/proc") && (place == NULL || writable)))
 		plan_fail(failure, 0, "the %s path %s cannot be used: a sandbox has its own /, /dev and /proc", setting,
 		          name);
 	else if (is_hidden(planner, real))

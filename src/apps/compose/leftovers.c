@@ -44,7 +44,6 @@ static const struct rule {
          "a service's name has one address, and NAME-0 is that of its first task"},
 	{"services/-/deploy/rollback_config", true, "a rollback follows update_config"},
 	{"services/-/deploy/update_config/max_failure_ratio", true, "the first failure ends an update"},
-	{"services/-/deploy/restart_policy/window", true, "every failure counts"},
 	{"services/-/deploy/placement/preferences", true, "replicas are spread over the nodes"},
 	{"services/-/volumes/bind/selinux", true, NO_EFFECT},
 	{"services/-/volumes/bind/propagation", true, "later mounts on the host are not passed on"},

@@ -105,6 +105,29 @@ static bool runs_forever(const struct service *service)
 	return !is(service->type, "batch") && !is(service->type, "periodic");
 }
 
+/* Only Swarm gives these keys a meaning, and it restarts a task that has no policy. */
+static bool restarts_as_in_swarm(const struct service *service)
+{
+	const struct value *deploy = value_peek(service->value, "deploy");
+	const struct value *mode = value_peek(deploy, "mode");
+	bool is_for_swarm = mode->kind != JSON_NULL || value_peek(deploy, "placement")->count > 0 ||
+	                    value_peek(deploy, "update_config")->count > 0;
+	return is_for_swarm && (runs_forever(service) || is(mode->text, "replicated-job")) &&
+	       !is_awaited_to_end(service) && !service->translator->project->like_docker;
+}
+
+/* As in Swarm, the window only says which restarts count towards max_attempts. */
+static void translate_window(struct service *service, struct value *window, bool has_limit)
+{
+	msec length = value_duration(service->translator, window, 0);
+	if (length <= 0 || !has_limit || service->one_off != NULL)
+		return;
+	if (!runs_forever(service))
+		warn(service->translator, window, "every failure of a service that runs to completion counts");
+	else if (takes_new_key(service, window))
+		setting_set(service, "retries_within", "%lldms", (long long)length);
+}
+
 static void translate_restart(struct service *service)
 {
 	struct translator *translator = service->translator;
@@ -114,7 +137,8 @@ static void translate_restart(struct service *service)
 	service->job->restarts_on_change = runs_forever(service) && (on_change[0] == '\0' || is(on_change, "restart"));
 	struct value *from = policy->count > 0 ? policy : restart;
 	const char *condition = policy->count > 0 ? value_string(policy, "condition") : restart->text;
-	bool never = is(condition, "no") || is(condition, "none") || is(condition, "false") || from->kind == JSON_NULL;
+	bool never = from->kind == JSON_NULL ? !restarts_as_in_swarm(service)
+	                                     : is(condition, "no") || is(condition, "none") || is(condition, "false");
 	bool on_failure = strncmp(condition, "on-failure", 10) == 0;
 	long long most = value_number(translator, value_get(policy, "max_attempts"), 0);
 	msec delay = value_duration(translator, value_get(policy, "delay"), 0);
@@ -146,6 +170,7 @@ static void translate_restart(struct service *service)
 		setting_set(service, "retries", "%s",
 		            most > 0 ? compose_format(translator->arena, "%lld", most) : "unlimited");
 	}
+	translate_window(service, value_get(policy, "window"), most > 0 && !never && (single || alone || !runs_forever(service)));
 	if (alone)
 		setting_set(service, "end_alone", "true");
 	if (service->one_off != NULL) {

@@ -97,6 +97,7 @@ static void take_paths(const struct setting_context *context, const struct synta
 			setting_refuse(context, &setting->key,
 			               value->kind == SYNTAX_VALUE_LIST ? value->items[i] : value,
 			               "absolute paths such as \"/srv/data\", below / and without `.`, `..` or `//`");
+		check_host_path(context, value->span, *path, false);
 	}
 	if (*ret_count > 0 && settings_isolation(context)->sandbox == SANDBOX_OFF)
 		diagnostics_error(context->checker->diagnostics, setting->key.span, "`%.*s` needs `sandbox = true`",

@@ -199,6 +199,8 @@ void job_need_image(const struct setting_context *context, const struct syntax_n
 /* For a setting of release 0.4 that takes an object. Returns whether there are entries to take. */
 bool job_container_object(const struct setting_context *context, const struct syntax_setting *setting,
                           const char *expected, uint32_t limit);
+/* Refuses a path of the host that the sandbox of every node would refuse. */
+void check_host_path(const struct setting_context *context, struct span span, struct slice path, bool may_be_proc);
 void job_default_to_docker(const struct setting_context *context); /* for a job that runs its image's entry point */
 
 /* job_update.c */

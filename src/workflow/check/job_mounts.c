@@ -25,6 +25,14 @@ bool container_mount_is_valid(const struct container_mount *mount)
 	return mount->from == MOUNT_FROM_MEMORY && is_target(mount->target) && mount->size > 0 && !mount->read_only;
 }
 
+void check_host_path(const struct setting_context *context, struct span span, struct slice path, bool may_be_proc)
+{
+	if (context->checker->is_strict && (slice_is(path, "/dev") || (lies_in(path, SLICE("/proc")) && !may_be_proc)))
+		check_mistake(context->checker, span,
+		              "no node can give a task this path, because a sandbox has its own /dev and /proc; name a "
+		              "single device, or mount /proc read-only at another path of an image, such as /host/proc");
+}
+
 static bool is_shipped(const struct job_settings *job, struct slice path)
 {
 	for (uint32_t i = 0; i < job->file_count; i++) {
@@ -162,6 +170,8 @@ static void take_mount(struct setting_context *context, const struct syntax_entr
 		diagnostics_error(diagnostics, value->span, "only a path of the `host` can have `create`");
 	else if (mount->from == MOUNT_FROM_MEMORY && mount->read_only)
 		diagnostics_error(diagnostics, value->span, "a tmpfs cannot be read-only");
+	else if (mount->from == MOUNT_FROM_HOST)
+		check_host_path(context, value->span, mount->source, mount->read_only);
 }
 
 static const char *target_fault(const struct job_settings *job, struct slice target)

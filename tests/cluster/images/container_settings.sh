@@ -52,6 +52,12 @@ failure=$(run 'mounts = {"/etc/passwd": {volume: "v"}}' true)
 has "a mount that fails is named" "$failure" /etc/passwd
 has "with the cause" "${failure,,}" "not a directory"
 same "a device works" "$(run 'mounts = {"/dev/mine": {host: "/dev/zero"}}' 'head -c 3 /dev/mine | wc -c')" 3
+same "the host's /proc can be read at another path" \
+	"$(run 'mounts = {"/host/proc": {host: "/proc", read_only: true}}' "cat /host/proc/$$/comm")" "$(cat /proc/$$/comm)"
+for source in /proc /dev; do
+	echo "job never { $app mounts = {\"/host\": {host: \"$source\"}} }" >never.flow
+	has "a writable $source is refused before anything starts" "$(ctl job run never.flow 2>&1)" "no node can give a task this path"
+done
 same "the node's files stay hidden under another name" \
 	"$(run "mounts = {\"/all\": {host: \"$work\", read_only: true}}" 'cat /all/app.conf; ls /all/data | wc -l')" "shipped 0"
 same "also in the mounted directory itself" \

@@ -20,7 +20,7 @@ static struct compose_words volume_sources;
 static struct compose_words abandoned;
 static const char *directory = "/p";
 static bool imports;
-static bool strict;
+static const char *options = "";
 static const struct compose_one_off *one_off;
 static const char *sample = "";
 static const char *literal = "";
@@ -91,7 +91,8 @@ static int finish(void **state)
 	adopted = (struct compose_words){0};
 	deployed = volume_sources = abandoned = (struct compose_words){0};
 	directory = "/p";
-	imports = strict = false;
+	imports = false;
+	options = "";
 	one_off = NULL;
 	sample = "";
 	secret_value = PASSWORD "\n";
@@ -112,7 +113,7 @@ static void translate(const char *keys, const char *others)
 	                                  "{'name': 'p', 'volumes': {'u': {}, 'v': {}, 'e': {'external': true}},"
 	                                  " 'secrets': {'s': {'file': '/p/src/pw.txt'}},"
 	                                  " 'services': {'a': {'image': 'i', %s}%s}%s}",
-	                                  keys, others, strict ? ", 'x-clusterd': {'strict': true}" : "");
+	                                  keys, others, options);
 	const struct compose_input input = {.json = slice_of(with_quotes(json)),
 	                                    .sample = slice_of(with_quotes(sample)),
 	                                    .literal = slice_of(literal),
@@ -147,6 +148,13 @@ static void keys_become_settings(void **state)
 		{"'cpus': 0.5", "cpu_limit = 0.500"},
 		{"'deploy': {'resources': {'limits': {'cpus': '2'}}}", "cpu_limit = 2.000"},
 		{"'restart': 'unless-stopped'", "retries = unlimited\n  update"},
+		{"'deploy': {'mode': 'replicated'}", "retries = unlimited\n  update"},
+		{"'deploy': {'mode': 'replicated-job'}", "retries = unlimited"},
+		{"'deploy': {'update_config': {'parallelism': 1}}", "retries = unlimited\n  update"},
+		{"'deploy': {'placement': {'constraints': ['node.hostname == a']}}", "retries = unlimited\n  update"},
+		{"'deploy': {'replicas': 1}", "retries = 0"},
+		{"'restart': 'no', 'deploy': {'mode': 'replicated'}", "retries = 0"},
+		{"'deploy': {'restart_policy': {'max_attempts': 3, 'window': '2m'}}", "retries = 3\n  retries_within = 120000ms"},
 		{"'healthcheck': {'test': ['CMD-SHELL', 'x']}", "exec: ['/bin/sh', '-c', 'x'],\n    interval: 30000ms"},
 		{"'healthcheck': {'test': ['CMD', 'x']}", "restart: false"},
 		{"'ports': [{'target': 53, 'published': '53'}, {'target': 53, 'published': '53', 'protocol': 'udp'}]",
@@ -592,10 +600,20 @@ static void a_mount_is_the_same_from_any_directory(void **state)
 	static const char keys[] = "'volumes': [" AT("/srv/app/data", "/d") ", " AT("/srv/app/data/inner", "/i") "]";
 	for (size_t i = 0; i < 50; i++) {
 		const char *first = deploy(places[i % 5], keys, i < 25);
-		strict = i >= 25;
+		options = i >= 25 ? ", 'x-clusterd': {'strict': true}" : "";
 		assert_string_equal(deploy(places[i / 5 % 5], keys, true), first);
 		finish(state);
 	}
+}
+
+static void a_file_for_swarm_is_not_always_restarted(void **)
+{
+	static const char keys[] = "'deploy': {'mode': 'replicated-job'}";
+	translate(keys, ", 'b': {'image': 'i', 'depends_on': {'a': {'condition': 'service_completed_successfully'}}}");
+	assert_true(has(0, "retries = 0"));
+	options = ", 'x-clusterd': {'like_docker': true}";
+	translate(keys, "");
+	assert_true(has(0, "retries = 0"));
 }
 
 static void an_edited_source_is_another_mount(void **state)
@@ -606,7 +624,7 @@ static void an_edited_source_is_another_mount(void **state)
 	volume_sources = (struct compose_words){0};
 	translate(DATA("/disk/data"), "");
 	assert_true(has(0, "host: '/disk/data'"));
-	strict = true;
+	options = ", 'x-clusterd': {'strict': true}";
 	translate(DATA("/disk/data"), "");
 	assert_true(has(0, "volume: 'p_bind-data"));
 	assert_non_null(strstr(project.warnings.all[0], "--abandon-volume p_bind-data"));
@@ -634,6 +652,7 @@ int main(void)
 		cmocka_unit_test_teardown(keys_become_settings, finish),
 		cmocka_unit_test_teardown(a_mount_is_the_same_from_any_directory, finish),
 		cmocka_unit_test_teardown(an_edited_source_is_another_mount, finish),
+		cmocka_unit_test_teardown(a_file_for_swarm_is_not_always_restarted, finish),
 		cmocka_unit_test_teardown(two_paths_never_get_one_volume, finish),
 		cmocka_unit_test_teardown(no_key_is_ignored, finish),
 		cmocka_unit_test_teardown(an_image_adds_its_volumes_and_check, finish),
