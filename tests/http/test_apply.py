@@ -470,15 +470,15 @@ class Apply(NodeTest):
         words = "deploy --name huge --no-files --dry-run -- true".split()
         self.assertRegex(self.ctl(*words, code=1), "job huge cannot be placed; ")
 
-    def test_an_up_over_http_can_be_strict(self):
+    def test_an_up_over_http_is_strict(self):
         def up(name, query):
             return self.node.request("POST", f"/v1/projects/{name}/up{query}", f"""job {name}_web {{ {SERVES}
                 project = {{name: "{name}", service: "web"}}  ports = ["http"]
                 route = {{host: "strict.test", port: "http"}} }}""")
 
         self.assertEqual(up("earlier", "?strict=true").status, 200)
-        self.assertIn(b"give one of them another host", up("later", "?strict=true").body)
-        self.assertIn(b"no longer strict", up("earlier", "").body)
+        self.assertIn(b"give one of them another host", up("later", "").body)
+        self.assertIn(b"every project is strict", up("earlier", "?strict=false").body)
 
     def test_a_strict_up_over_http_warns_of_a_volume_that_it_leaves_behind(self):
         def warnings(volume, query=""):

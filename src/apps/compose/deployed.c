@@ -57,8 +57,8 @@ static const char *parent_of(struct translator *translator, const char *path)
 }
 
 /* Finds the volume that `path` got when one of the directories around it was the project's. Releases before 0.7 have not
- * recorded the source of a volume. The user may then have moved its data to `path`, so such a volume counts only in a
- * strict project, and if the service has it at the target of `mount`. */
+ * recorded the source of a volume. The user may then have moved its data to `path`, so such a volume counts only
+ * if the service has it at the target of `mount`. */
 static void recall_path(struct translator *translator, struct value *mount, const char *path)
 {
 	if (is_mounted(translator, bind_volume_name(translator, path)))
@@ -68,7 +68,7 @@ static void recall_path(struct translator *translator, struct value *mount, cons
 		const char *source = compose_pair_value(&translator->input->volume_sources, name);
 		if (!is_mounted(translator, name) ||
 		    !(source != NULL ? strcmp(source, path) == 0
-		                     : translator->project->strict && mounts_as(translator, mount, name, path)))
+		                     : mounts_as(translator, mount, name, path)))
 			continue;
 		compose_words_add(&translator->recalled, translator->arena, path);
 		compose_words_add(&translator->recalled, translator->arena, name);

@@ -69,7 +69,8 @@ static void translate_command(struct service *service)
 	if (replaces) {
 		setting_set(service, "directory", "image");
 		setting_set(service, "init", "false");
-		setting_set(service, "stop_children", "false");
+		if (!service->job->is_worker)
+			setting_set(service, "stop_children", "false");
 	}
 	if (value_get(service->value, "init")->kind == JSON_TRUE)
 		setting_set(service, "init", "true");

@@ -154,7 +154,9 @@ static void read_options(struct translator *translator)
 		refuse(translator, options, "it must be a mapping, such as {like_docker: true}");
 	translator->project->like_docker = read_switch(translator, value_get(options, "like_docker"));
 	translator->project->has_chosen = value_peek(options, "like_docker")->kind != JSON_NULL;
-	translator->project->strict = read_switch(translator, value_get(options, "strict"));
+	struct value *strict = value_get(options, "strict");
+	if (!read_switch(translator, strict) && strcmp(strict->text, "false") == 0)
+		refuse(translator, strict, "every project is strict; remove this, and use `up --abandon-volume` where needed");
 }
 
 int compose_translate(const struct compose_input *input, struct compose_project *ret_project, struct error *error)

@@ -171,7 +171,6 @@ struct compose_project {
 	const char *name;
 	bool like_docker; /* where our default differs from Docker's behaviour, the file asks for Docker's */
 	bool has_chosen;  /* the file has that option, with either value */
-	bool strict;      /* `up` refuses to leave a written volume behind, or to declare another job's route */
 	bool has_binds;
 	struct compose_job *jobs;
 	size_t job_count;

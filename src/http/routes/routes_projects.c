@@ -135,10 +135,12 @@ static void up(struct exchange *exchange)
 	Clusterd__Wire__Register *body = begin_change(exchange, PROJECT_UP);
 	struct slice secrets = SLICE("{}");
 	body->project->remove_orphans = parameter_number(exchange, "remove_orphans") != 0;
-	body->project->strict = parameter_number(exchange, "strict") != 0;
+	body->project->strict = true;
 	body->private_files = true;
-	if (sources_read(exchange, body, &secrets) && read_secrets(exchange, body, secrets))
-		(body->project->strict ? sources_send_strict : sources_send)(exchange);
+	if (parameter_find(exchange, "strict") != NULL && parameter_number(exchange, "strict") == 0)
+		reply_invalid(exchange, "every project is strict; leave out the parameter strict");
+	else if (sources_read(exchange, body, &secrets) && read_secrets(exchange, body, secrets))
+		sources_send_strict(exchange);
 }
 
 static void control(struct exchange *exchange)
@@ -186,8 +188,7 @@ const struct route project_routes[] = {
 	 .request = BODY(APPLY_PROJECT), .body = "text/plain", .response = CHANGE_SHAPE,
 	 .other_body = "{files:" FILES_SHAPE ",attachments?:" FILES_SHAPE ",secrets?:{*:string}}",
 	 .parameters = PARAMETERS(NAME, EXPECTED, QUERY("remove_orphans", AS_BOOL, "Stop the services that the body lacks"),
-		QUERY("strict", AS_BOOL,
-		      "Refuse a route that another job has, now and in later reverts; warn of a volume that is left behind"),
+		QUERY("strict", AS_BOOL, "Only true is accepted, and is the default"),
 		DRY_RUN, QUERY("path", AS_TEXT, "The file name to use in diagnostics"))},
 	{"POST", "/v1/projects/{name}/apply", "applyProject",
 	 "Make definitions a project; the body is a .flow file, or a JSON object with files and attachments", apply,

@@ -61,6 +61,7 @@ void job_default_to_docker(const struct setting_context *context)
 		return;
 	if (settings_get(context, "init") == NULL)
 		job->isolation.init = INIT_IF_NEEDED;
-	if (settings_get(context, "stop_children") == NULL)
+	/* A worker must get the signal, also behind a wrapper such as npm. */
+	if (settings_get(context, "stop_children") == NULL && !(job->worker.enabled && context->checker->is_strict))
 		job->stop_alone = true;
 }

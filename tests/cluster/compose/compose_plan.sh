@@ -20,7 +20,7 @@ service() { # NAME MOUNTS [JOB SETTINGS]
 	echo "\"$1\": {\"image\": \"box\", \"restart\": \"always\", \"command\": [\"sleep\", \"1000\"], \"volumes\": [$2],
 	 \"secrets\": [{\"source\": \"pw\"}], \"x-clusterd\": {\"update\": {\"min_healthy\": \"100ms\"}${3:+, $3}}}"
 }
-project() (IFS=, && echo "{\"name\": \"${name:-app}\", \"x-clusterd\": {\"strict\": ${strict:-true}},
+project() (IFS=, && echo "{\"name\": \"${name:-app}\",
  \"secrets\": {\"pw\": {\"file\": \"$app/../password\"}}, \"services\": {$*}}" >"$work/app.json")
 compose() { "$CLUSTERCTL" --timeout $((90 * slowness))s compose --json "$work/app.json" "$@" </dev/null; }
 said() { compose "$@" 2>&1; echo "[$?]"; }
@@ -63,25 +63,24 @@ must up -d web
 same "its remedy works" "$(compose exec web cat /certs/cert)" new
 
 name=staging project "$(service web "" "$route")"
-has "a strict project cannot have another's route" "$(said up | xargs -d '\n' | grep -F '[1]')" "app.test"
+has "a project cannot have another's route" "$(said up | xargs -d '\n' | grep -F '[1]')" "app.test"
 
 moved=$(service db "$(bind storage /data)")
 project "$web" "$moved"
 refusal=$(said up)
-has "a strict project keeps a written import" "$refusal" "error: this file leaves behind the volume app_bind-data"
+has "a project keeps a written import" "$refusal" "error: this file leaves behind the volume app_bind-data"
 has "and an anonymous volume" "$refusal" "--abandon-volume own"
 same "but not an unwritten one" "$(grep -c spare <<<"$refusal")" 0
 same "a dry run tells a refusal from a change" "$(said up --dry-run | tail -n 1)" "[2]"
 same "the service still has its data" "$(compose exec db cat /data/rows)" new
-has "its plan has the refusal" "$(said up --dry-run --output json)" '"refusals":["the project is strict'
+has "its plan has the refusal" "$(said up --dry-run --output json)" '"refusals":["a written volume would be left behind'
 project "$web" "$moved" "$(service backup "$(bind data /backup)")"
 has "it does not help that another service has the volume" "$(said up)" "--abandon-volume app_bind-data"
 project "$web"
-has "a removed service counts too" "$(said up --remove-orphans)" "the project is strict"
-strict=false project "$web" "$moved"
-must up --abandon-volume own
-same "another project warns, except of a volume that is given up" \
-	"$(grep -o '^warning: .* the volume [a-z_]*' "$work/out")" "warning: this file leaves behind the volume app_bind"
+has "a removed service counts too" "$(said up --remove-orphans)" "nothing has changed"
+project "$web" "$moved"
+has "each volume must be given up" "$(said up --abandon-volume own | tail -n 2 | xargs -d '\n')" "--abandon-volume app_bind-data"
+must up --abandon-volume own --abandon-volume "$(grep -o 'app_bind-data[a-z0-9_-]*' <<<"$refusal" | head -n 1)"
 project "$web" "$moved"
 must up
 ok "a volume is left behind only once"

@@ -53,6 +53,13 @@ stops "$worker init = true"
 same "also under an init" "$(printed)" alone
 stops "$worker stop_children = true"
 same "unless the job asks for more" "$(printed)" group
+echo "job pool { type = worker $worker }" >pool.flow
+ctl job run pool.flow >/dev/null 2>&1 || fail "cannot run a worker job"
+pooled() { ctl sql -o jsonl "SELECT a.id FROM allocation a JOIN job j ON j.id = a.job WHERE j.name = 'pool'" | tr -dc 0-9; }
+until_true "its task runs" eval 'ctl allocation exec "$(pooled)" -- test -e /tmp/up </dev/null >/dev/null 2>&1'
+allocation=$(pooled)
+ctl job stop pool >/dev/null 2>&1
+until_true "a worker job asks for more by default" eval '[ "$(printed)" = group ]'
 stops "$app exec = [\"sh\", \"/worker\"]"
 same "exec keeps its process group" "$(printed)" group
 stops "$app command = [\"touch /tmp/up; exec sleep 600\"] stop_grace = 200ms"

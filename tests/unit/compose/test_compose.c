@@ -600,10 +600,19 @@ static void a_mount_is_the_same_from_any_directory(void **state)
 	static const char keys[] = "'volumes': [" AT("/srv/app/data", "/d") ", " AT("/srv/app/data/inner", "/i") "]";
 	for (size_t i = 0; i < 50; i++) {
 		const char *first = deploy(places[i % 5], keys, i < 25);
-		options = i >= 25 ? ", 'x-clusterd': {'strict': true}" : "";
 		assert_string_equal(deploy(places[i / 5 % 5], keys, true), first);
 		finish(state);
 	}
+}
+
+static void strictness_cannot_be_turned_off(void **)
+{
+	options = ", 'x-clusterd': {'strict': true}";
+	translate("'scale': 1", "");
+	assert_int_equal(project.refusals.count, 0);
+	options = ", 'x-clusterd': {'strict': false}";
+	translate("'scale': 1", "");
+	assert_non_null(strstr(project.refusals.all[0], "every project is strict"));
 }
 
 static void a_file_for_swarm_is_not_always_restarted(void **)
@@ -622,9 +631,6 @@ static void an_edited_source_is_another_mount(void **state)
 	translate(DATA("/disk/data"), "");
 	assert_true(has(0, "host: '/disk/data'"));
 	volume_sources = (struct compose_words){0};
-	translate(DATA("/disk/data"), "");
-	assert_true(has(0, "host: '/disk/data'"));
-	options = ", 'x-clusterd': {'strict': true}";
 	translate(DATA("/disk/data"), "");
 	assert_true(has(0, "volume: 'p_bind-data"));
 	assert_non_null(strstr(project.warnings.all[0], "--abandon-volume p_bind-data"));
@@ -652,6 +658,7 @@ int main(void)
 		cmocka_unit_test_teardown(keys_become_settings, finish),
 		cmocka_unit_test_teardown(a_mount_is_the_same_from_any_directory, finish),
 		cmocka_unit_test_teardown(an_edited_source_is_another_mount, finish),
+		cmocka_unit_test_teardown(strictness_cannot_be_turned_off, finish),
 		cmocka_unit_test_teardown(a_file_for_swarm_is_not_always_restarted, finish),
 		cmocka_unit_test_teardown(two_paths_never_get_one_volume, finish),
 		cmocka_unit_test_teardown(no_key_is_ignored, finish),

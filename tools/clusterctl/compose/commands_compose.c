@@ -34,7 +34,7 @@ static const struct command_line commands[] = {
 	 .summary = "start or update the services of a Compose file, and wait until they are ready",
 	 .flags = {PROJECT_FLAGS("-f"), BUILD_FLAGS,
 		{"--dry-run", NULL, NULL, "only print what would change; exit with 1 if anything would"},
-		{"--abandon-volume", NULL, "NAME", "leave this volume behind, also in a strict project; may be repeated"},
+		{"--abandon-volume", NULL, "NAME", "leave this volume behind with its data; may be repeated"},
 		{"--no-wait", NULL, NULL, "return as soon as the cluster has the project"},
 		{"--remove-orphans", NULL, NULL, "stop the project's services that are not in the file"},
 		{"--force-recreate", NULL, NULL, "replace the tasks even if nothing has changed"},

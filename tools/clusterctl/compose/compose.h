@@ -164,7 +164,7 @@ int compose_apply(struct compose *compose, bool waits);
 /* Tells the translator what the project's mounts are in the cluster, and translates again if that can matter. */
 int compose_learn_mounts(struct compose *compose);
 int compose_record_source(struct compose *compose, const char *volume, const char *source);
-/* Names the written volumes that no service would mount any longer. In a strict project, that is an error. */
+/* Refuses to go on if no service would mount a written volume any longer. */
 int compose_check_abandoned(struct compose *compose);
 /* Warns of the services that have only a copy of a path to which the one-off job can write. */
 int compose_name_readers(struct compose *compose);

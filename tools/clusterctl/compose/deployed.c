@@ -124,10 +124,10 @@ int compose_check_abandoned(struct compose *compose)
 			continue;
 		const char *source = compose_pair_value(&compose->input.volume_sources, row[VOLUME]);
 		fprintf(stderr,
-		        "%s: this file leaves behind the volume %s, with the data that %s has at %s\nTo keep using the "
+		        "error: this file leaves behind the volume %s, with the data that %s has at %s\nTo keep using the "
 		        "data, "
 		        "restore the earlier mount%s%s, or copy it with `clusterctl volume export %s`.\n",
-		        compose->project.strict ? "error" : "warning", row[VOLUME], row[SERVICE], row[TARGET],
+		        row[VOLUME], row[SERVICE], row[TARGET],
 		        source != NULL ? " of " : "", source != NULL ? source : "", volume);
 		compose_words_add(&named, &compose->arena, volume);
 		options = compose_format(&compose->arena, "%s --abandon-volume %s", options, row[VOLUME]);
@@ -139,15 +139,15 @@ int compose_check_abandoned(struct compose *compose)
 			        "behind\n",
 			        allowed->all[i]);
 	}
-	if (named.count == 0 || !compose->project.strict)
+	if (named.count == 0)
 		return code;
 	if (compose->dry_run) {
 		compose->refusal = compose_format(&compose->arena,
-		                                  "the project is strict; to leave that data behind, add%s", options);
+		                                  "a written volume would be left behind; to allow that, add%s", options);
 		return code;
 	}
 	return FAIL_WITH(EXIT_FAILED,
-	                 "the project is strict, so nothing has changed; to go on without that data, run `up%s`",
+	                 "nothing has changed; to go on without that data, run `up%s`",
 	                 options);
 }
 

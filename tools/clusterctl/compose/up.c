@@ -271,7 +271,7 @@ static int send_project(struct compose *compose, struct buffer *ret_json)
 	compose_print(compose, &text);
 	change.name = unconst(compose->name);
 	change.awaited = compose_awaited(compose);
-	change.strict = compose->project.strict;
+	change.strict = true;
 	change.dry_run = compose->dry_run;
 	if (compose->dry_run) /* The other writes of this command have only been collected, and are dropped here. */
 		compose->context->parts = NULL;

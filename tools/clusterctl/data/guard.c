@@ -25,6 +25,7 @@ struct stop {
 	msec ends_at; /* A service's grace ends at this time. */
 	bool leaves_rest;
 	bool signals_outsiders;
+	bool has_signalled; /* The outsiders have had their SIGTERM. */
 };
 
 int guard_exit_code(int status)
@@ -116,18 +117,21 @@ static void check_service(struct command_processes *command, struct stop *stop)
 }
 
 /* The recipients of the signal get the chance to stop their own children first. */
-static void check_outsiders(struct command_processes *command, struct stop *stop)
+static void check_outsiders(struct command_processes *command, struct stop *stop, const struct guard_options *options)
 {
 	char names[COMMAND_NAMES_SIZE];
-	if (monotonic_ms() < stop->rest_at && command_processes_groups_remain(command))
+	if (monotonic_ms() < stop->rest_at && (stop->has_signalled || command_processes_groups_remain(command)))
 		return;
 	stop->rest_at = MSEC_NEVER;
-	if (stop->signals_outsiders)
+	if (stop->signals_outsiders && !stop->has_signalled) {
+		stop->has_signalled = true;
 		send_stop(command, SIGTERM, TO_OUTSIDERS);
-	else if (command_processes_name_outsiders(command, names))
-		print_error("still waiting for processes that have not had the signal, because they are in another "
-		            "process group: %s",
+		if (options->names_rest)
+			stop->rest_at = monotonic_ms() + options->grace;
+	} else if (command_processes_name_outsiders(command, names)) {
+		print_error("still waiting for processes in other process groups, which go on or have not had the signal: %s",
 		            names);
+	}
 }
 
 static void take_stop_signal(struct command_processes *command, struct stop *stop, const siginfo_t *info,
@@ -136,8 +140,8 @@ static void take_stop_signal(struct command_processes *command, struct stop *sto
 	if (options->requests == 0)
 		command_processes_await(command, AWAITS_ALL);
 	if (options->requests == 0 && !stop->signals_outsiders) {
-		stop->rest_at = monotonic_ms() + options->outsiders_after;
-		stop->signals_outsiders = options->stops_outsiders && info->si_pid == getppid();
+		stop->rest_at = monotonic_ms() + options->grace / 2;
+		stop->signals_outsiders = info->si_pid == getppid();
 	}
 	/* After TO_REST, the guard gets its own signal, which all others have had. */
 	if (info->si_pid != getpid())
@@ -186,7 +190,7 @@ static void watch_over(struct command_processes *command, const struct guard_opt
 		if (options->requests != 0)
 			check_service(command, &stop);
 		else
-			check_outsiders(command, &stop);
+			check_outsiders(command, &stop, options);
 	}
 }
 

@@ -22,12 +22,11 @@ struct guard_options {
 	/* The writing end of the pipe that carries a service's requests to the command, or 0. The guard keeps a copy open
 	 * until guard_stop_service, and until then outlives the command while that has left processes. */
 	int requests;
-	/* A signal to the guard's group misses the processes in other groups. The guard names those on standard error when
-	 * the signal's recipients have ended, or after this time. */
-	msec outsiders_after;
-	/* After guard_signal, the guard sends SIGTERM to such processes in the command's session, instead of naming
-	 * them. */
-	bool stops_outsiders;
+	/* A signal to the guard's group misses the processes in other groups. When its recipients have ended, or after half
+	 * of this time, the guard sends SIGTERM to those in the command's session. If the signal did not come from
+	 * guard_signal, the guard only names them on standard error. */
+	msec grace;
+	bool names_rest; /* The guard also names those that are left when `grace` has passed since that SIGTERM. */
 };
 
 /* Starts a guard, and the command under it, both in a process group that has the guard's pid. Signals to the group are the command's,

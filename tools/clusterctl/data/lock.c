@@ -115,7 +115,8 @@ static int start(struct holder *holder)
 	bool is_read = is_pipe(STDOUT_FILENO); /* by a `less`, maybe, which is in this process's group and needs the terminal */
 	fflush(stdout);
 	fflush(stderr);
-	const struct guard_options options = {.in_front = holder->has_terminal && !is_read, .outsiders_after = holder->grace};
+	const struct guard_options options = {.in_front = holder->has_terminal && !is_read, .grace = holder->grace,
+	                                      .names_rest = true};
 	holder->child = guard_start(become, holder, options);
 	if (holder->child > 0)
 		return 0;

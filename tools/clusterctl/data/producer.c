@@ -57,7 +57,7 @@ static void close_if_open(int descriptor)
 static struct guard_options options_of(const struct producer *producer, int requests)
 {
 	if (!producer->takes_requests)
-		return (struct guard_options){.outsiders_after = producer->grace / 2, .stops_outsiders = true};
+		return (struct guard_options){.grace = producer->grace};
 	return (struct guard_options){.killed_code = EXIT_FAILED, .requests = requests};
 }
 
