@@ -1,5 +1,7 @@
 /* The order in which jobs start. The tasks of a job are not placed until the jobs in its `needs` are ready. A job that
  * stops first or is fenced also waits for the tasks of an earlier job of its name, which must not run beside its own.
+ * A pull can take minutes, so the leader also keeps the order of a placed task back until its node has the image, and
+ * sends it only while the needs are still met. The allocation stays placed meanwhile, and so uses no attempt.
  * The jobs that wait are polled, because their conditions depend on health, nodes and finished jobs alike. */
 #include "node/jobs/placing_internal.h"
 
@@ -14,6 +16,7 @@
 
 struct job_order_state {
 	struct ids awaiting; /* jobs that wait for other jobs */
+	struct table withheld; /* For each allocation whose order waits, it has the bits of the needs to check again. */
 	msec due;
 };
 
@@ -161,6 +164,74 @@ bool job_order_holds(struct node *node, const struct job *job)
 	return true;
 }
 
+/* A project has decided for itself which needs count, so only those that were met are checked again. */
+static uint32_t needs_met(const struct node *node, const struct allocation *allocation)
+{
+	const struct job_settings *settings = allocation->definition->job;
+	uint32_t bits = 0;
+	for (uint32_t i = 0; i < settings->need_count; i++)
+		bits |= (uint32_t)(unmet(node, allocation->job, settings->needs[i]) == NULL) << i;
+	return bits & ~settings->started_needs;
+}
+
+static bool has_lost_need(const struct node *node, const struct allocation *allocation, uint32_t met, struct buffer *why)
+{
+	const struct job_settings *settings = allocation->definition->job;
+	for (uint32_t i = 0; i < settings->need_count; i++) {
+		const char *reason = (met >> i & 1) != 0 ? unmet(node, allocation->job, settings->needs[i]) : NULL;
+		if (reason != NULL && why != NULL)
+			buffer_format(why, "it needs job %.*s, which %s", SLICE_ARGS(settings->needs[i]), reason);
+		if (reason != NULL)
+			return true;
+	}
+	return job_awaits_others(node, allocation->job, why);
+}
+
+bool job_order_withholds(struct node *node, const struct allocation *allocation)
+{
+	struct job_order_state *state = state_of(node->placing);
+	const struct job *job = allocation->job;
+	if (allocation->phase != ALLOCATION_PLACED || allocation->definition->job->need_count == 0)
+		return false;
+	bool is_exempt = allocation->definition != job_placed_definition(job) ||
+	                 (is_past_its_needs(node, job) && job_serving_definition(job) == allocation->definition);
+	uint32_t met = table_get(&state->withheld, allocation->id, needs_met(node, allocation));
+	if (is_exempt || (pulls_have_ended(node, allocation) && !has_lost_need(node, allocation, met, NULL))) {
+		table_remove(&state->withheld, allocation->id);
+		return false;
+	}
+	table_put(&state->withheld, allocation->id, met);
+	state->due = msec_earlier(state->due, node->host->clock.now(node->context) + POLL_MS);
+	return true;
+}
+
+bool job_order_explain(const struct node *node, const struct job *job, struct buffer *why)
+{
+	const struct table *withheld = &state_of(node->placing)->withheld;
+	for (const struct table_entry *entry = withheld->entries; entry < withheld->entries + withheld->capacity; entry++) {
+		const struct allocation *one = entry->used ? machine_allocation(node->machine, entry->key) : NULL;
+		if (one != NULL && one->job == job && has_lost_need(node, one, entry->value, why))
+			return true;
+	}
+	return false;
+}
+
+static void offer_withheld(struct node *node)
+{
+	struct table *withheld = &state_of(node->placing)->withheld;
+	struct table before = *withheld;
+	*withheld = (struct table){};
+	for (size_t i = 0; i < before.capacity; i++) {
+		const struct table_entry *entry = &before.entries[i];
+		const struct allocation *one = entry->used ? machine_allocation(node->machine, entry->key) : NULL;
+		if (one == NULL || one->phase != ALLOCATION_PLACED || allocation_is_unwanted(one))
+			continue;
+		table_put(withheld, one->id, entry->value);
+		ids_add(&tenant_of(node->placing, one->node)->orders, one->id);
+	}
+	table_finish(&before);
+}
+
 void job_order_turn(struct node *node)
 {
 	struct placing *placing = node->placing;
@@ -181,6 +252,7 @@ void job_order_turn(struct node *node)
 		scheduler_job_wake(placing->scheduler, polled.list[i]);
 	}
 	ids_finish(&polled);
+	offer_withheld(node);
 }
 
 void *job_order_create(void)
@@ -198,6 +270,7 @@ msec job_order_deadline(const struct node *node)
 void job_order_clear(struct placing *placing)
 {
 	ids_finish(&state_of(placing)->awaiting);
+	table_finish(&state_of(placing)->withheld);
 }
 
 void job_order_wake(struct placing *placing)

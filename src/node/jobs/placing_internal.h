@@ -267,6 +267,11 @@ void job_order_wake(struct placing *placing);
 /* Whether the job's tasks have to wait for another job. Appends the reason to `why`, unless that is NULL. */
 bool job_awaits_others(const struct node *node, const struct job *job, struct buffer *why);
 struct slice job_failed_need(const struct node *node, const struct job *job); /* a batch job that holds it; empty: none */
+/* Whether the order for this allocation must wait for the job's needs. It is then offered again later. */
+bool job_order_withholds(struct node *node, const struct allocation *allocation);
+bool job_order_explain(const struct node *node, const struct job *job, struct buffer *why); /* such a wait */
+/* Has the allocation's node pull its image. Returns whether that has ended, in whatever way. See pulls.c. */
+bool pulls_have_ended(struct node *node, const struct allocation *allocation);
 bool job_order_holds(struct node *node, const struct job *job); /* the same, and reviews the hold until it ends */
 void job_order_poll(struct node *node, uint64_t job); /* reviews its hold and tries to place it again, shortly */
 

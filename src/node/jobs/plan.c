@@ -444,6 +444,8 @@ const char *plan_why(const struct node *node, const struct job *job, struct buff
 	bool needed = waiting > 0 || job_is_rolling_out(job);
 	if (reason == NULL && needed && (job_after_explain(node, job, why) || job_awaits_others(node, job, why)))
 		reason = "other_job";
+	if (reason == NULL && job_order_explain(node, job, why))
+		reason = "other_job";
 	if (reason == NULL && homes_explain(node, job, why))
 		reason = "volume";
 	if (reason == NULL && waiting == 0 && pulls_explain(node, job, why))

@@ -160,6 +160,14 @@ enum image_state pulls_prepare(struct node *node, const struct allocation *old, 
 	return state;
 }
 
+/* After a failure, the task pulls again itself, and fails with the cause. */
+bool pulls_have_ended(struct node *node, const struct allocation *allocation)
+{
+	if (allocation->definition->job->isolation.image.name.size == 0 || node->host->images.pull == NULL)
+		return true;
+	return prepare_node(node, allocation->job, allocation->use, &(struct error){}) != IMAGE_PULLING;
+}
+
 /* With `ahead`, only a pull that the leader has asked for counts. */
 static bool explain_node(const struct node *node, const struct job *job, const struct node_use *use, bool ahead,
                          struct buffer *why)

@@ -75,7 +75,7 @@ static void send_some_orders(struct node *node, const struct tenant *tenant, siz
 	while (*at < tenant->orders.count && message.n_orders < ORDERS_AT_ONCE && elements < ELEMENTS_AT_ONCE &&
 	       bytes < BYTES_AT_ONCE) {
 		const struct allocation *allocation = machine_allocation(node->machine, tenant->orders.list[(*at)++]);
-		if (allocation == NULL || allocation->node != tenant->member)
+		if (allocation == NULL || allocation->node != tenant->member || job_order_withholds(node, allocation))
 			continue;
 		if (allocation->definition->job->fence) {
 			if (message.renewal == NULL)
