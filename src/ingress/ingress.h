@@ -65,6 +65,8 @@ struct ingress_upstreams {
 struct ingress_route {
 	const char *host, *path;                   /* in normal form; the host may be empty */
 	const char *redirect, *job;                /* the redirect may be empty */
+	const char *auth; /* the name of a secret, or empty */
+	struct slice options; /* see workflow/jobs/route.h; empty without any */
 	const char *taken_by;                      /* an older job with the same route, or NULL */
 	bool idle;                                 /* of no version in force; other routes come first */
 	size_t position;                           /* lower for an older job */
@@ -72,6 +74,8 @@ struct ingress_route {
 	const struct ingress_route *next;          /* of the same host, with the longest path first */
 	UT_hash_handle hh;
 };
+
+#define LOGINS "logins:" /* This kind of secret has the digests of the logins in a user's secret. */
 
 struct ingress_secret {
 	char *name;
@@ -168,6 +172,13 @@ void health_review(struct ingress_health *health, struct ingress_task *task);
 
 /* status.c: the periodic check. If it fails, it prints why. */
 bool task_check(const struct ingress_table *table);
+/* options.c */
+struct evhttp_request;
+/* Responds to a lookup, and returns true, if the route's options keep the request out. */
+bool options_refuse(const struct ingress_table *table, const struct ingress_route *route, struct evhttp_request *request);
+/* Adds the headers that tell Caddy what to do with the request. */
+void options_describe(const struct ingress_route *route, struct evhttp_request *request);
+
 /* status.c: appends a JSON array with an object for each route. `unreachable` has the rows of INGRESS_UNREACHABLE. */
 void ingress_describe_routes(const struct ingress_table *table, struct slice unreachable, struct buffer *out);
 /* upload.c: appends the chain and the key in these files, if Caddy can serve them. */

@@ -84,6 +84,15 @@ static void clean_path(const char *uri, struct buffer *out, struct buffer *start
 	mem_free(raw);
 }
 
+/* A path that is stripped must end with a whole segment, because the rest has to be a path. */
+static bool takes_path(const struct ingress_route *route, const char *path)
+{
+	size_t length = strlen(route->path);
+	return strncmp(path, route->path, length) == 0 &&
+	       (route->path[length - 1] == '/' || path[length] == '/' || path[length] == '\0' ||
+	        route->options.size == 0 || !json_get_bool(route->options, "strip_path"));
+}
+
 /* The routes of the host come first, then those of its wildcard, then those without a host. Idle routes follow in the
  * same order. `ret_known`: the host has routes of its own. */
 static const struct ingress_route *find_route(const struct ingress_table *table, const char *host, const char *path,
@@ -99,7 +108,7 @@ static const struct ingress_route *find_route(const struct ingress_table *table,
 			if (route->idle != (i >= LISTS))
 				continue;
 			*ret_known = *ret_known || i % LISTS != NO_HOST;
-			if (strncmp(path, route->path, strlen(route->path)) == 0)
+			if (takes_path(route, path))
 				return route;
 		}
 	}
@@ -136,13 +145,16 @@ static void redirect_to_https(const struct server *server, struct evhttp_request
 	mem_free(target);
 }
 
-static void name_tasks(struct evhttp_request *request, const struct ingress_upstreams *upstreams)
+static void name_tasks(struct evhttp_request *request, const struct ingress_route *route)
 {
+	const struct ingress_upstreams *upstreams = route->upstreams;
 	size_t first = (size_t)random();
 	for (size_t i = 0; i < CADDY_CHOICES; i++)
 		evhttp_add_header(evhttp_request_get_output_headers(request), (char[]){'T', 'o', (char)('1' + i), '\0'},
 		                  upstreams->addresses[(first + i) % upstreams->count]);
-	respond(request, 204, SLICE(""));
+	if (route->options.size != 0)
+		options_describe(route, request);
+	respond(request, route->options.size != 0 ? 205 : 204, SLICE(""));
 }
 
 /* Returns false, without an answer, if the job has no task. */
@@ -179,8 +191,10 @@ static bool answer(const struct server *server, struct evhttp_request *request)
 	else if (route != find_route(table, host, buffer_string(&start), &known))
 		respond(request, 400,
 		        SLICE("the path's \"..\" leads to another route\n")); /* a task may not resolve it */
+	else if (options_refuse(table, route, request))
+		answered = true;
 	else if (route->upstreams != NULL)
-		name_tasks(request, route->upstreams);
+		name_tasks(request, route);
 	else
 		answered = false;
 	buffer_finish(&body);

@@ -63,12 +63,16 @@ static void add_route(struct ingress_table *table, struct slice row, struct ingr
 	struct ingress_route *route = &table->routes[table->route_count];
 	struct ingress_route *same;
 	struct ingress_upstreams *list;
-	const char *port = json_keep(arena, json_at(row, 4));
+	struct slice more = json_at(row, 6);
+	bool has_options = json_kind(more) == JSON_ARRAY;
+	const char *port = json_keep(arena, has_options ? json_at(more, 0) : json_at(row, 4));
 	HASH_FIND_STR(table->upstreams, port, list);
 	route->host = keep_normal(arena, json_at(row, 0), false);
 	route->path = keep_normal(arena, json_at(row, 1), true);
 	route->redirect = json_keep(arena, json_at(row, 2));
 	route->job = json_keep(arena, json_at(row, 3));
+	route->auth = has_options ? json_keep(arena, json_at(more, 1)) : "";
+	route->options = slice_of(has_options ? arena_string(arena, json_at(more, 2)) : "");
 	route->idle = json_number(json_at(row, 5)) != 0;
 	char *key = arena_alloc(arena, strlen(route->job) + strlen(route->host) + strlen(route->path) + sizeof " ");
 	sprintf(key, "%s %s%s", route->job, route->host, route->path);
@@ -118,7 +122,7 @@ static int fetch(struct ingress_node *node, struct ingress_secret *secret, long 
 {
 	struct buffer hex = BUFFER_EMPTY;
 	long size = 0;
-	char *name = mem_format(INGRESS_SECRET_PREFIX "%s", secret->name);
+	char *name = strncmp(secret->name, LOGINS, strlen(LOGINS)) == 0 ? mem_string(secret->name + strlen(LOGINS)) : mem_format(INGRESS_SECRET_PREFIX "%s", secret->name);
 	int code = ingress_ask(node, SQL(SECRET_ENVELOPE, name));
 	char *envelope = code == 0 && json_count(node->response) != 0
 	                         ? (char *)OPENSSL_hexstr2buf(json_text(ingress_cell(node, 0), &hex), &size)
@@ -180,6 +184,15 @@ int table_load(struct ingress_node *node, struct ingress_table *table, struct sl
 		secret->listed = true;
 		if (code == 0 && secret->stamp != json_number(json_at(row, 1)))
 			code = fetch(node, secret, json_number(json_at(row, 1)), table->without_keys);
+	}
+	JSON_EACH (row, json_get(text, "logins")) {
+		struct ingress_secret *secret = table_add_secret(table, LOGINS, json_text(json_at(row, 0), &name));
+		secret->listed = true;
+		if (table->without_keys || secret->stamp == json_number(json_at(row, 1)))
+			continue;
+		buffer_clear(&secret->value); /* The former passwords end even if the new ones cannot be read. */
+		if (code == 0)
+			code = fetch(node, secret, json_number(json_at(row, 1)), false);
 	}
 	drop_unlisted(table);
 	buffer_finish(&name);

@@ -97,7 +97,15 @@ class Services(NodeTest):
         self.run_job(several % '{host: "b", redirect: "https://a"}')
         until(lambda: {name: r["rule"] for name, r in self.get("/v1/discovery/traefik")["http"]["routers"].items()}
               == {"web": "Host(`a`)", "web-3": "Host(`c`)"})
+        self.run_job(several % '{host: "a", path: "/admin", port: "http", auth: "logins"}')
+        until(lambda: self.get("/v1/discovery/traefik") == {})
         for route, reason in [('{host: "A", port: "admin"}', "the same host and path"),
+                              ('{host: "b", port: "http", timeout: 7s}', "takes 1s, 2s"),
+                              ('{host: "b", port: "http", max_body: 10}', "from 1KiB"),
+                              ('{host: "b", port: "http", auth: "ingress:authority"}', "the name of a secret"),
+                              ('{host: "b", port: "http", request_headers: {Host: "c"}}', "cannot set this header"),
+                              ('{host: "b", port: "http", response_headers: {A: "\\n"}}', "printable"),
+                              ('{host: "b", redirect: "https://a", auth: "logins"}', "only a host and a path"),
                               ('{host: "b", redirect: "a"}', "takes a URL"),
                               ('{host: "b.*", port: "http"}', "takes a host name"),
                               ('{host: "b", port: "http", redirect: "https://a"}', "not both")]:

@@ -5,8 +5,10 @@
 
 #include "base/json_reader.h"
 #include "base/json_writer.h"
+#include "workflow/jobs/route.h"
 
 #include <ctype.h>
+#include <stdio.h>
 #include <string.h>
 
 /* Appends a text that has ' in place of ", with the next JSON value in place of each @. */
@@ -24,7 +26,12 @@ static void fill(struct buffer *out, const char *text, const struct slice *value
 	"'admin': {'disabled': true, 'config': {'persist': false}}," \
 	"'storage': {'module': 'file_system', 'root': '" CADDY_STORAGE "'}"
 
-/* The response 204 names the tasks, and any other goes to the client. Each lookup has its own connection: Caddy keeps the
+#define TAKE_TASKS \
+	"{'handle': [{'handler': 'vars', 'to1': '{http.reverse_proxy.header.To1}'," \
+	" 'to2': '{http.reverse_proxy.header.To2}', 'to3': '{http.reverse_proxy.header.To3}'}]}"
+
+/* The response 204 names the tasks, 205 also has options (ingress/options.c), and any other goes to the client.
+ * Each lookup has its own connection: Caddy keeps the
  * address to dial in the request, so a pool could dial late, and take a connection to a task for one to this socket.
  *
  * Caddy tries another task only after a failed connect, because no method is called NONE. Below that, Go's transport
@@ -33,16 +40,74 @@ static const char handlers[] =
 	"[{'handle': [{'handler': 'reverse_proxy', 'trusted_proxies': @, 'rewrite': {'method': 'GET'},"
 	" 'upstreams': [{'dial': 'unix/" CADDY_LOOKUP_SOCKET "'}],"
 	" 'transport': {'protocol': 'http', 'keep_alive': {'enabled': false}, 'compression': false},"
-	" 'headers': {'request': {'delete': ['Expect', 'Upgrade', 'Connection']}},"
-	" 'handle_response': [{'match': {'status_code': [204]}, 'routes': [{'handle': [{'handler': 'vars',"
-	"  'to1': '{http.reverse_proxy.header.To1}', 'to2': '{http.reverse_proxy.header.To2}',"
-	"  'to3': '{http.reverse_proxy.header.To3}'}]}]}]},"
+	" 'headers': {'request': {'delete': ['Expect', 'Upgrade', 'Connection'],"
+	"  'set': {'" CADDY_BODY_SIZE "': ['{http.request.header.Content-Length}']}}},"
+	" 'handle_response': [{'match': {'status_code': [204]}, 'routes': [" TAKE_TASKS "]},"
+	"  {'match': {'status_code': [205]}, 'routes': [" TAKE_TASKS "@]}]}, @]}]";
+
+static const char to_tasks[] =
 	"{'handler': 'reverse_proxy', 'trusted_proxies': @,"
 	" 'upstreams': [{'dial': '{http.vars.to1}'}, {'dial': '{http.vars.to2}'}, {'dial': '{http.vars.to3}'}],"
 	" 'load_balancing': {'selection_policy': {'policy': 'round_robin'}, 'try_duration': '10s',"
 	"  'try_interval': '50ms', 'retry_match': [{'method': ['NONE']}]},"
-	" 'transport': {'protocol': 'http', 'dial_timeout': '3s', 'response_header_timeout': @,"
-	"  'keep_alive': {'probe_interval': '2s', 'max_idle_conns_per_host': 64, 'idle_timeout': '2m'}}}]}]";
+	" 'transport': {'protocol': 'http', 'dial_timeout': '3s', 'response_header_timeout': '@ms',"
+	"  'keep_alive': {'probe_interval': '2s', 'max_idle_conns_per_host': 64, 'idle_timeout': '2m'}}}";
+
+static void write_proxy(struct slice proxies, long long timeout_ms, struct buffer *out)
+{
+	struct buffer number = BUFFER_EMPTY;
+	buffer_append_decimal(&number, timeout_ms);
+	fill(out, to_tasks, (struct slice[]){proxies, buffer_slice(&number)});
+	buffer_finish(&number);
+}
+
+/* Appends a route that copies a header of the lookup's answer into the variable of that name. */
+static void take_header(const char *name, struct buffer *out)
+{
+	fill(out, ", {'handle': [{'handler': 'vars', '@': '{http.reverse_proxy.header.@}'}]}",
+	     (struct slice[]){slice_of(name), slice_of(name)});
+}
+
+static void write_header_slots(const char *side, const char *handler, struct buffer *out)
+{
+	for (unsigned i = 0; i < ROUTE_HEADERS_MAX; i++) {
+		char name[32];
+		char value[32];
+		snprintf(name, sizeof name, "%s-Name%u", side, i);
+		snprintf(value, sizeof value, "%s-Value%u", side, i);
+		take_header(name, out);
+		take_header(value, out);
+		fill(out,
+		     ", {'match': [{'not': [{'vars': {'@': ['']}}]}],"
+		     " 'handle': [{'handler': 'headers', @ 'set': {'{http.vars.@}': ['{http.vars.@}']}}}]}",
+		     (struct slice[]){slice_of(name), slice_of(handler), slice_of(name), slice_of(value)});
+	}
+}
+
+/* Caddy's limits take no variables, so each value has a handler. Without a timeout, a request goes on to the usual one. */
+static void write_options(struct slice proxies, struct buffer *out)
+{
+	static const int seconds[] = ROUTE_TIMEOUT_SECONDS;
+	write_header_slots("Request", "\"request\": {", out);
+	write_header_slots("Response", "\"response\": {\"deferred\": true,", out);
+	take_header("Strip", out);
+	take_header("Body-Bits", out);
+	take_header("Timeout", out);
+	fill(out,
+	     ", {'match': [{'not': [{'vars': {'Strip': ['']}}]}],"
+	     " 'handle': [{'handler': 'rewrite', 'strip_path_prefix': '{http.vars.Strip}'}]}",
+	     NULL);
+	for (int bits = ROUTE_BODY_BITS_MIN; bits <= ROUTE_BODY_BITS_MAX; bits++)
+		buffer_format(out,
+		              ", {\"match\": [{\"vars\": {\"Body-Bits\": [\"%d\"]}}],"
+		              " \"handle\": [{\"handler\": \"request_body\", \"max_size\": %lld}]}",
+		              bits, 1LL << bits);
+	for (size_t i = 0; i < sizeof seconds / sizeof *seconds; i++) {
+		buffer_format(out, ", {\"match\": [{\"vars\": {\"Timeout\": [\"%d\"]}}], \"handle\": [", seconds[i]);
+		write_proxy(proxies, seconds[i] * 1000LL, out);
+		buffer_append_string(out, "]}");
+	}
+}
 
 /* Without an issuer of its own, the policy would get the public ones. It is never used, and leads nowhere. */
 static const char front[] =
@@ -57,19 +122,22 @@ static const char front[] =
 void caddy_write_front(struct slice options, const char *certificates_url, struct buffer *out)
 {
 	struct buffer routes = BUFFER_EMPTY;
-	struct buffer timeout = BUFFER_EMPTY;
+	struct buffer with_options = BUFFER_EMPTY;
+	struct buffer proxy = BUFFER_EMPTY;
 	struct buffer url = BUFFER_EMPTY;
 	struct slice proxies = json_get(options, "trusted_proxies");
 	struct slice http = json_get(options, "http_port");
 	struct slice https = json_get(options, "https_port");
-	buffer_format(&timeout, "\"%lldms\"", json_get_number(options, "response_timeout_ms"));
+	write_options(proxies, &with_options);
+	write_proxy(proxies, json_get_number(options, "response_timeout_ms"), &proxy);
 	json_write_string(&(struct json_writer){.out = &url}, NULL, certificates_url);
-	fill(&routes, handlers, (struct slice[]){proxies, proxies, buffer_slice(&timeout)});
+	fill(&routes, handlers, (struct slice[]){proxies, buffer_slice(&with_options), buffer_slice(&proxy)});
 	fill(out, front,
 	     (struct slice[]){buffer_slice(&url), http, https, http, buffer_slice(&routes), https,
 	                      buffer_slice(&routes)});
 	buffer_finish(&url);
-	buffer_finish(&timeout);
+	buffer_finish(&proxy);
+	buffer_finish(&with_options);
 	buffer_finish(&routes);
 }
 

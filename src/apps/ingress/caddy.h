@@ -20,6 +20,7 @@
 
 /* The answer to a lookup names this many tasks, in the headers To1, To2 and so on. Caddy tries another if one is dead. */
 #define CADDY_CHOICES 3
+#define CADDY_BODY_SIZE "Clusterd-Body-Size" /* A lookup has the Content-Length of its request in this header. */
 
 /* jobs.c */
 struct ingress_jobs {

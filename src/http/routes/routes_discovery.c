@@ -2,6 +2,7 @@
  * `metrics` in that of Prometheus's http_sd. Without a quorum both routes fail, and these programs keep what they have. */
 #include "http/internal.h"
 
+#include "catalog/tables/jobs/ingress_table.h"
 #include "queries/jobs.h"
 
 #define ROWS_MAX 100000
@@ -17,7 +18,7 @@
 	" AND setting = replace(p.setting, 'port', '" name "'))"
 
 /* The second route of a job is called JOB-2, and so on. A route has several rules while a rollout changes it. The older
- * ones get their version as a suffix. Only the ingress serves wildcard hosts and redirects. */
+ * ones get their version as a suffix. Only the ingress serves wildcard hosts, redirects and options. */
 #define ROUTES \
 	"SELECT job || iif(max(version) OVER same = max(version) OVER (PARTITION BY job), ''," \
 	"  '--' || max(version) OVER same) AS router, rule, url FROM (SELECT" \
@@ -25,7 +26,8 @@
 	"  coalesce('Host(`' || " PART("host") " || '`)', '') ||" \
 	"  coalesce(' && PathPrefix(`' || " PART("path") " || '`)', ''), ' &') AS rule," \
 	"  'http://' || " HOST_PORT " AS url FROM endpoint AS e CROSS JOIN job_setting AS p ON p.name = e.job" \
-	"  AND p.version = e.version AND p.setting GLOB 'route.*port' AND p.value = e.port_name)" \
+	"  AND p.version = e.version AND p.setting GLOB 'route.*port' AND p.value = e.port_name" \
+	"  WHERE NOT " HAS_ROUTE_OPTIONS("e.job", "e.version") ")" \
 	" WHERE NOT instr(rule, '*') WINDOW same AS (PARTITION BY job, rule) ORDER BY router, url"
 
 #define TARGETS \

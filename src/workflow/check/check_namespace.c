@@ -91,6 +91,10 @@ static void rename_job(const struct renaming *renaming, struct job_settings *job
 		if (job->volumes[i].shared) /* The name of its job tells the namespace of any other. */
 			job->volumes[i].name = name;
 	}
+	for (uint32_t i = 0; i < job->route_count; i++) {
+		if (job->routes[i].auth.size != 0)
+			rename_one(renaming, &job->routes[i].auth);
+	}
 	for (uint32_t i = 0; i < job->route_count && unit->prefix.size != 0; i++) {
 		if (job->routes[i].host.size == 0)
 			diagnostics_error(renaming->checker->diagnostics, renaming->span,

@@ -57,6 +57,8 @@ struct job_target {
 	struct slice host;     /* may be empty, or start with "*." */
 	struct slice path;     /* may be empty */
 	struct slice redirect; /* a URL, or empty */
+	struct slice auth;     /* the name of a secret, or empty */
+	struct slice options;  /* the JSON object of route.h; empty if the route has neither options nor `auth` */
 };
 
 #endif

@@ -66,6 +66,41 @@ same "nor one with a body and a key" "$(of a job logs shop | grep -c crashed)" 2
 get -o /dev/null https://shop.example.com/ && get -o /dev/null https://shop.example.com/crash
 [ "$(of a job logs shop | grep -c crashed)" -ge 4 ] || fail "a GET is not repeated when a reused connection closes"
 
+web admin admin "route = [{path: \"/private\", port: \"http\", auth: \"logins\"},
+	{path: \"/tool\", port: \"http\", strip_path: true, max_body: 1500, timeout: 1s,
+	 request_headers: {\"X-Set\": \"{env.PATH}\"}, response_headers: {Server: \"mine\", \"X-Frame-Options\": \"DENY\"}}] $quick"
+site=http://other.example.com
+code() { get -o /dev/null -w '%{http_code}' "$@"; }
+gets() { [ "$(code "${@:2}")" = "$1" ]; } # STATUS ARGUMENT...
+until_true "a route strips its path, and sets a header as it is written" serves "$site/tool/echo?a" '/echo?a {env.PATH}'
+same "which replaces that of the client" "$(get -H 'X-Set: forged' "$site/Tool/a%2Fb/echo")" '/a%2Fb/echo {env.PATH}'
+same "only a whole segment is stripped" "$(code "$site/tool") $(code "$site/toolbox")" "200 404"
+same "headers of the response are replaced" "$(get -i "$site/tool" | grep -iE '^(server|x-frame)' | tr -d '\r' | xargs)" \
+	"Server: mine X-Frame-Options: DENY"
+same "a body has a largest size" \
+	"$(code -d "$(printf %1500s .)" "$site/tool") $(code -d "$(printf %1501s .)" -H 'Clusterd-Body-Size: 1' "$site/tool")" "200 413"
+chunked() { code -H 'Transfer-Encoding: chunked' -d "$(printf "%$1s" .)" "$site/tool"; }
+same "a body without a length passes too" "$(chunked 1500)" 200
+[[ $(chunked 2049) =~ ^(413|502)$ ]] || fail "a body without a length has no limit"
+same "a response has a timeout" "$(code "$site/tool/hang")" 504
+same "a route without its secret is closed" "$(code -u ann:one "$site/private")" 503
+has "and the status says so" "$(route_status admin)" "the secret logins is missing"
+printf 'ann:one\nbob:t:wo\n' | of a secret put logins >/dev/null
+until_true "a login opens it" gets 200 -u ann:one "$site/private"
+same "as does any other of the secret" "$(get -u bob:t:wo "$site/private")" admin
+same "but no wrong one" "$(code -u ann:on "$site/private") $(code -H 'Authorization: Basic ====' "$site/PRIVATE/a")" "401 401"
+has "a browser is asked for one" "$(get -i "$site/private")" 'Basic realm='
+printf ann:new | of a secret put logins >/dev/null
+until_true "a new password takes effect" gets 200 -u ann:new "$site/private"
+same "and ends the old one" "$(code -u ann:one "$site/private")" 401
+of a secret delete logins >/dev/null 2>&1
+until_true "a deleted secret closes the route" gets 503 -u ann:new "$site/private"
+echo '{{ join(each r in routes() { r.job }, " ") }}' >routes.in
+job_file proxy 'job proxy { exec = ["cat", "routes"]  templates = {"routes": "routes.in"} }'
+of a job run proxy.flow --wait >/dev/null 2>&1 || fail "the template of routes fails"
+same "another proxy gets no route of that job" "$(of a job logs proxy | grep -owE 'admin|everywhere' | xargs)" everywhere
+of a job stop admin >/dev/null
+
 has "the status names the issuer" "$(route_status shop)" '"tasks":1,"certificate":"valid","issuer":"Pebble Intermediate'
 has "and no problem" "$(route_status shop)" '"problem":null'
 until_true "it says why a name has no certificate" status_has forbidden 'rejectedIdentifier'

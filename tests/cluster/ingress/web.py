@@ -1,7 +1,8 @@
 """A service that responds with its argument, followed by the body of a POST request.
 
 For the path /crash it prints a line and closes the connection without a response. After a request to upgrade to a
-WebSocket, it returns all that it receives.
+WebSocket, it returns all that it receives. A path that ends in /echo gets itself and the header X-Set as its response,
+and /hang gets none.
 """
 
 import os
@@ -14,6 +15,16 @@ class Handler(BaseHTTPRequestHandler):
 
     def do_POST(self) -> None:
         body = sys.argv[1].encode() + self.rfile.read(int(self.headers.get("Content-Length", "0")))
+        if self.headers.get("Transfer-Encoding") == "chunked":
+            while size := int(self.rfile.readline(), 16):
+                body += self.rfile.read(size + 2)[:size]
+            self.rfile.readline()
+        if self.path.partition("?")[0].endswith("/echo"):
+            body = f"{self.path} {self.headers.get('X-Set')}".encode()
+        if self.path == "/hang":
+            self.rfile.read(1)
+            self.close_connection = True
+            return
         if self.path == "/crash":
             print("crashed", flush=True)
             self.close_connection = True

@@ -781,6 +781,9 @@ static void a_reader_gets_no_key_of_the_ingress(void **state)
 	assert_string_equal(open_named(*state, READ, "ingress:settings", attempt, true), attempt);
 	assert_string_equal(open_named(*state, READ, "ingress:settings2", attempt, true), "");
 	assert_string_equal(open_named(*state, READ, "ingress:account:a", attempt, true), "");
+	assert_null(open_named(*state, WRITE, "logins", "a:b", false));
+	assert_string_equal(open_named(*state, ADMIN, "logins", "token\r\nempty:\r\na:b\r\n", false),
+	                    "6783a31eabf68ccc0660f935c0826282bdd2241f3a80a9f2d10d59aea9ebb5d8\n");
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)

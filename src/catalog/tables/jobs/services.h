@@ -20,7 +20,9 @@
 	X(STATEMENT_ENDPOINTS, "SELECT " ROW_NAMES(ENDPOINT_COLUMNS) " FROM endpoint WHERE job = ?1 AND port_name = ?2" \
 	  " ORDER BY address, port, node, task") \
 	X(STATEMENT_ROUTES, "SELECT " ROW_NAMES(ROUTE_COLUMNS) " FROM route" \
-	  " WHERE redirect IS NULL AND host GLOB '[*]*' IS NOT 1 ORDER BY host, length(path) DESC, path, " \
+	  " WHERE redirect IS NULL AND host GLOB '[*]*' IS NOT 1" \
+	  " AND NOT " HAS_ROUTE_OPTIONS("route.job", "(SELECT version FROM job WHERE id = job_id)") \
+	  " ORDER BY host, length(path) DESC, path, " \
 	  ROUTE_ORDER("route.job", "job_id")) \
 	X(STATEMENT_ROUTE_ORDER, "SELECT " ROUTE_ORDER("?1", "?2")) \
 	X(STATEMENT_ROUTE_ORDER_PASS, "INSERT OR REPLACE INTO route_order VALUES (?1, ?3, " ROUTE_ORDER("?1", "?2") ")") \

@@ -5,6 +5,7 @@
 #include "coordinator/state/cluster/secrets.h"
 #include "node/api/handlers.h"
 #include "node/api/namespaces.h"
+#include "wire/crypto/digest.h"
 #include "wire/crypto/user_secret.h"
 #include "workflow/jobs/backup_jobs.h"
 #include "workflow/jobs/job.h"
@@ -169,7 +170,26 @@ static struct slice public_part(const char *name, struct buffer *value, struct b
 	return slice_of(buffer_string(certificates));
 }
 
-/* The name is part of what an envelope authenticates, so this cannot open a user's secret. */
+/* Of a user's secret, the ingress gets only the SHA-256 of each line USER:PASSWORD, with which it checks logins. */
+static struct slice login_digests(struct buffer *value, struct buffer *digests)
+{
+	for (const char *line = buffer_string(value); *line != '\0'; line += strspn(line, "\r\n")) {
+		const struct slice login = {line, strcspn(line, "\r\n")};
+		const char *colon = memchr(line, ':', login.size);
+		line += login.size;
+		if (colon == NULL || colon + 1 == line)
+			continue;
+		char hex[DIGEST_SIZE];
+		struct digest *digest = digest_create();
+		digest_add(digest, login);
+		digest_end(digest, hex);
+		digest_destroy(digest);
+		buffer_format(digests, "%s\n", hex);
+	}
+	return slice_of(buffer_string(digests));
+}
+
+/* The name is part of what an envelope authenticates, so a user's secret cannot pass for one of the ingress. */
 void request_open_ingress_secret(const struct request *request)
 {
 	const Clusterd__Wire__OpenIngressSecret *body = request->message->open_ingress_secret;
@@ -177,10 +197,13 @@ void request_open_ingress_secret(const struct request *request)
 	struct buffer value = BUFFER_EMPTY;
 	struct buffer certificates = BUFFER_EMPTY;
 	struct error error;
-	if (!is_ingress_secret(name) || request->node->secret == NULL)
+	bool is_of_logins = user_secret_name_is_valid(name) && !body->without_key;
+	if ((!is_ingress_secret(name) && !is_of_logins) || request->node->secret == NULL)
 		request_refuse(request, ERR_INVALID, "only the secrets of the ingress can be read");
 	else if (user_secret_open(request->node->secret, name, request->payload, &value, &error) != 0)
 		request_refuse(request, ERR_INVALID, "cannot decrypt %.*s: %s", SLICE_ARGS(name), error.text);
+	else if (is_of_logins)
+		respond_text(request, login_digests(&value, &certificates));
 	else
 		respond_text(request,
 		             body->without_key ? public_part(body->name, &value, &certificates) : buffer_slice(&value));
