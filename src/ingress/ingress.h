@@ -65,8 +65,8 @@ struct ingress_upstreams {
 struct ingress_route {
 	const char *host, *path;                   /* in normal form; the host may be empty */
 	const char *redirect, *job;                /* the redirect may be empty */
-	const char *auth; /* the name of a secret, or empty */
-	struct slice options; /* see workflow/jobs/route.h; empty without any */
+	const char *auth;                          /* the name of a secret, or empty */
+	struct slice options;                      /* see workflow/jobs/route.h; empty without any */
 	const char *taken_by;                      /* an older job with the same route, or NULL */
 	bool idle;                                 /* of no version in force; other routes come first */
 	size_t position;                           /* lower for an older job */
@@ -175,7 +175,8 @@ bool task_check(const struct ingress_table *table);
 /* options.c */
 struct evhttp_request;
 /* Responds to a lookup, and returns true, if the route's options keep the request out. */
-bool options_refuse(const struct ingress_table *table, const struct ingress_route *route, struct evhttp_request *request);
+bool options_refuse(const struct ingress_table *table, const struct ingress_route *route,
+                    struct evhttp_request *request);
 /* Adds the headers that tell Caddy what to do with the request. */
 void options_describe(const struct ingress_route *route, struct evhttp_request *request);
 

@@ -44,7 +44,8 @@ static bool refuse(struct evhttp_request *request, int status, const char *text)
 	return true;
 }
 
-bool options_refuse(const struct ingress_table *table, const struct ingress_route *route, struct evhttp_request *request)
+bool options_refuse(const struct ingress_table *table, const struct ingress_route *route,
+                    struct evhttp_request *request)
 {
 	if (route->options.size == 0)
 		return false;

@@ -129,7 +129,8 @@ static void write_route(struct json_writer *json, const struct ingress_table *ta
 	else if (route->taken_by != NULL)
 		buffer_format(&problem, "not served: job %s has the same route", route->taken_by);
 	else if (route->auth[0] != '\0' && table_secret(table, LOGINS, route->auth) == NULL)
-		buffer_format(&problem, "not served: the secret %s is missing; put lines of USER:PASSWORD into it", route->auth);
+		buffer_format(&problem, "not served: the secret %s is missing; put lines of USER:PASSWORD into it",
+		              route->auth);
 	else if (failed)
 		buffer_append_slice(&problem, buffer_slice(&reason));
 	else if (route->upstreams == NULL && route->redirect[0] == '\0')

@@ -122,7 +122,9 @@ static int fetch(struct ingress_node *node, struct ingress_secret *secret, long 
 {
 	struct buffer hex = BUFFER_EMPTY;
 	long size = 0;
-	char *name = strncmp(secret->name, LOGINS, strlen(LOGINS)) == 0 ? mem_string(secret->name + strlen(LOGINS)) : mem_format(INGRESS_SECRET_PREFIX "%s", secret->name);
+	char *name = strncmp(secret->name, LOGINS, strlen(LOGINS)) == 0
+	                     ? mem_string(secret->name + strlen(LOGINS))
+	                     : mem_format(INGRESS_SECRET_PREFIX "%s", secret->name);
 	int code = ingress_ask(node, SQL(SECRET_ENVELOPE, name));
 	char *envelope = code == 0 && json_count(node->response) != 0
 	                         ? (char *)OPENSSL_hexstr2buf(json_text(ingress_cell(node, 0), &hex), &size)

@@ -67,8 +67,7 @@ static void recall_path(struct translator *translator, struct value *mount, cons
 		const char *name = bind_volume_name_in(translator, directory, path);
 		const char *source = compose_pair_value(&translator->input->volume_sources, name);
 		if (!is_mounted(translator, name) ||
-		    !(source != NULL ? strcmp(source, path) == 0
-		                     : mounts_as(translator, mount, name, path)))
+		    !(source != NULL ? strcmp(source, path) == 0 : mounts_as(translator, mount, name, path)))
 			continue;
 		compose_words_add(&translator->recalled, translator->arena, path);
 		compose_words_add(&translator->recalled, translator->arena, name);

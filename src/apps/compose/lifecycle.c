@@ -170,7 +170,8 @@ static void translate_restart(struct service *service)
 		setting_set(service, "retries", "%s",
 		            most > 0 ? compose_format(translator->arena, "%lld", most) : "unlimited");
 	}
-	translate_window(service, value_get(policy, "window"), most > 0 && !never && (single || alone || !runs_forever(service)));
+	translate_window(service, value_get(policy, "window"),
+	                 most > 0 && !never && (single || alone || !runs_forever(service)));
 	if (alone)
 		setting_set(service, "end_alone", "true");
 	if (service->one_off != NULL) {

@@ -156,7 +156,8 @@ static void read_options(struct translator *translator)
 	translator->project->has_chosen = value_peek(options, "like_docker")->kind != JSON_NULL;
 	struct value *strict = value_get(options, "strict");
 	if (!read_switch(translator, strict) && strcmp(strict->text, "false") == 0)
-		refuse(translator, strict, "every project is strict; remove this, and use `up --abandon-volume` where needed");
+		refuse(translator, strict,
+		       "every project is strict; remove this, and use `up --abandon-volume` where needed");
 }
 
 int compose_translate(const struct compose_input *input, struct compose_project *ret_project, struct error *error)

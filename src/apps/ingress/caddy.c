@@ -26,7 +26,7 @@ static void fill(struct buffer *out, const char *text, const struct slice *value
 	"'admin': {'disabled': true, 'config': {'persist': false}}," \
 	"'storage': {'module': 'file_system', 'root': '" CADDY_STORAGE "'}"
 
-#define TAKE_TASKS \
+#define TAKE_TASKS                                                                  \
 	"{'handle': [{'handler': 'vars', 'to1': '{http.reverse_proxy.header.To1}'," \
 	" 'to2': '{http.reverse_proxy.header.To2}', 'to3': '{http.reverse_proxy.header.To3}'}]}"
 

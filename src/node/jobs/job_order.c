@@ -15,7 +15,7 @@
 #define POLL_MS 100
 
 struct job_order_state {
-	struct ids awaiting; /* jobs that wait for other jobs */
+	struct ids awaiting;   /* jobs that wait for other jobs */
 	struct table withheld; /* For each allocation whose order waits, it has the bits of the needs to check again. */
 	msec due;
 };
@@ -174,7 +174,8 @@ static uint32_t needs_met(const struct node *node, const struct allocation *allo
 	return bits & ~settings->started_needs;
 }
 
-static bool has_lost_need(const struct node *node, const struct allocation *allocation, uint32_t met, struct buffer *why)
+static bool has_lost_need(const struct node *node, const struct allocation *allocation, uint32_t met,
+                          struct buffer *why)
 {
 	const struct job_settings *settings = allocation->definition->job;
 	for (uint32_t i = 0; i < settings->need_count; i++) {
@@ -208,7 +209,8 @@ bool job_order_withholds(struct node *node, const struct allocation *allocation)
 bool job_order_explain(const struct node *node, const struct job *job, struct buffer *why)
 {
 	const struct table *withheld = &state_of(node->placing)->withheld;
-	for (const struct table_entry *entry = withheld->entries; entry < withheld->entries + withheld->capacity; entry++) {
+	for (const struct table_entry *entry = withheld->entries; entry < withheld->entries + withheld->capacity;
+	     entry++) {
 		const struct allocation *one = entry->used ? machine_allocation(node->machine, entry->key) : NULL;
 		if (one != NULL && one->job == job && has_lost_need(node, one, entry->value, why))
 			return true;

@@ -28,9 +28,10 @@ bool container_mount_is_valid(const struct container_mount *mount)
 void check_host_path(const struct setting_context *context, struct span span, struct slice path, bool may_be_proc)
 {
 	if (context->checker->is_strict && (slice_is(path, "/dev") || (lies_in(path, SLICE("/proc")) && !may_be_proc)))
-		check_mistake(context->checker, span,
-		              "no node can give a task this path, because a sandbox has its own /dev and /proc; name a "
-		              "single device, or mount /proc read-only at another path of an image, such as /host/proc");
+		check_mistake(
+			context->checker, span,
+			"no node can give a task this path, because a sandbox has its own /dev and /proc; name a "
+			"single device, or mount /proc read-only at another path of an image, such as /host/proc");
 }
 
 static bool is_shipped(const struct job_settings *job, struct slice path)

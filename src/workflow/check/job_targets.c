@@ -57,8 +57,8 @@ static bool is_header_value(struct slice text)
 
 static bool is_header_of_proxy(struct slice name)
 {
-	static const char *const names[] = {"connection", "content-length", "transfer-encoding", "upgrade", "host",
-	                                    "x-forwarded-for", "x-forwarded-host", "x-forwarded-proto"};
+	static const char *const names[] = {"connection", "content-length",  "transfer-encoding", "upgrade",
+	                                    "host",       "x-forwarded-for", "x-forwarded-host",  "x-forwarded-proto"};
 	for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
 		if (slice_is_any_case(name, names[i]))
 			return true;
@@ -66,22 +66,26 @@ static bool is_header_of_proxy(struct slice name)
 	return false;
 }
 
-static void take_headers(const struct setting_context *context, const struct syntax_entry *entry, struct json_writer *json)
+static void take_headers(const struct setting_context *context, const struct syntax_entry *entry,
+                         struct json_writer *json)
 {
 	static const char due[] = "a text in quotes, of 1 to 4096 printable ASCII characters";
 	const struct syntax_value *value = entry->value;
 	if (value->kind != SYNTAX_VALUE_OBJECT || value->entry_count > ROUTE_HEADERS_MAX) {
-		setting_refuse(context, &entry->key, value, "up to 16 headers, such as {\"X-Frame-Options\": \"DENY\"}");
+		setting_refuse(context, &entry->key, value,
+		               "up to 16 headers, such as {\"X-Frame-Options\": \"DENY\"}");
 		return;
 	}
 	json_write_key(json, entry->key.text);
 	json_begin_object(json, NULL);
-	for (const struct syntax_entry *header = value->entries; header < value->entries + value->entry_count; header++) {
+	for (const struct syntax_entry *header = value->entries; header < value->entries + value->entry_count;
+	     header++) {
 		struct slice text;
 		if (!consists_of(header->key.text, "-_") || is_header_of_proxy(header->key.text))
-			diagnostics_error(context->checker->diagnostics, header->key.span,
-			                  "a route cannot set this header; use a name of letters, digits and `-` that the "
-			                  "proxy does not set itself");
+			diagnostics_error(
+				context->checker->diagnostics, header->key.span,
+				"a route cannot set this header; use a name of letters, digits and `-` that the "
+				"proxy does not set itself");
 		if (!setting_text(context, &header->key, header->value, due, &text))
 			continue;
 		if (!is_header_value(text))
@@ -92,7 +96,8 @@ static void take_headers(const struct setting_context *context, const struct syn
 	json_end_object(json);
 }
 
-static void take_timeout(const struct setting_context *context, const struct syntax_entry *entry, struct json_writer *json)
+static void take_timeout(const struct setting_context *context, const struct syntax_entry *entry,
+                         struct json_writer *json)
 {
 	static const msec seconds[] = ROUTE_TIMEOUT_SECONDS;
 	msec timeout;
@@ -107,7 +112,8 @@ static void take_timeout(const struct setting_context *context, const struct syn
 	setting_refuse(context, &entry->key, entry->value, ROUTE_TIMEOUTS_TEXT);
 }
 
-static void take_max_body(const struct setting_context *context, const struct syntax_entry *entry, struct json_writer *json)
+static void take_max_body(const struct setting_context *context, const struct syntax_entry *entry,
+                          struct json_writer *json)
 {
 	static const char due[] = "a size from 1KiB to 1TiB";
 	struct slice text = entry->value->text;
@@ -121,13 +127,14 @@ static void take_max_body(const struct setting_context *context, const struct sy
 }
 
 /* Returns false if the entry is no option. */
-static bool take_option(const struct setting_context *context, const struct syntax_entry *entry, struct job_target *route,
-                        struct json_writer *json)
+static bool take_option(const struct setting_context *context, const struct syntax_entry *entry,
+                        struct job_target *route, struct json_writer *json)
 {
 	static const char secret[] = "the name of a secret, in quotes";
 	const struct syntax_name *key = &entry->key;
 	if (slice_is(key->text, "auth")) {
-		if (setting_text(context, key, entry->value, secret, &route->auth) && !user_secret_name_is_valid(route->auth))
+		if (setting_text(context, key, entry->value, secret, &route->auth) &&
+		    !user_secret_name_is_valid(route->auth))
 			setting_refuse(context, key, entry->value, secret);
 	} else if (slice_is(key->text, "max_body")) {
 		take_max_body(context, entry, json);
@@ -164,10 +171,11 @@ static void take_entry(const struct setting_context *context, const struct synta
 		    (!consists_of(target->path, "-._~/") || target->path.data[0] != '/'))
 			setting_refuse(context, key, entry->value, path);
 	} else if (route && context->checker->version >= FEATURE_ROUTE_OPTIONS) {
-		diagnostics_error(diagnostics, key->span,
-		                  "`route` has host, redirect, port and path, not `%.*s`; its options are auth, max_body, "
-		                  "timeout, strip_path, request_headers and response_headers",
-		                  SLICE_ARGS(key->text));
+		diagnostics_error(
+			diagnostics, key->span,
+			"`route` has host, redirect, port and path, not `%.*s`; its options are auth, max_body, "
+			"timeout, strip_path, request_headers and response_headers",
+			SLICE_ARGS(key->text));
 	} else {
 		diagnostics_error(diagnostics, key->span, "`%s has %sport and path, not `%.*s`",
 		                  route ? "route`" : "metrics`", route ? "host, redirect, " : "",
@@ -199,7 +207,8 @@ static void take_target(const struct setting_context *context, const struct synt
 	if (target->port.size != 0 && target->redirect.size != 0)
 		diagnostics_error(diagnostics, value->span, "a route has a `port` or a `redirect`, but not both");
 	else if (has_options && target->redirect.size != 0)
-		diagnostics_error(diagnostics, value->span, "a route with a `redirect` has only a host and a path besides");
+		diagnostics_error(diagnostics, value->span,
+		                  "a route with a `redirect` has only a host and a path besides");
 	else if (target->port.size + target->redirect.size == 0 ||
 	         (route && target->host.size + target->path.size == 0))
 		setting_refuse(context, key, value,

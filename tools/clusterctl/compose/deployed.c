@@ -124,11 +124,12 @@ int compose_check_abandoned(struct compose *compose)
 			continue;
 		const char *source = compose_pair_value(&compose->input.volume_sources, row[VOLUME]);
 		fprintf(stderr,
-		        "error: this file leaves behind the volume %s, with the data that %s has at %s\nTo keep using the "
+		        "error: this file leaves behind the volume %s, with the data that %s has at %s\nTo keep using "
+		        "the "
 		        "data, "
 		        "restore the earlier mount%s%s, or copy it with `clusterctl volume export %s`.\n",
-		        row[VOLUME], row[SERVICE], row[TARGET],
-		        source != NULL ? " of " : "", source != NULL ? source : "", volume);
+		        row[VOLUME], row[SERVICE], row[TARGET], source != NULL ? " of " : "",
+		        source != NULL ? source : "", volume);
 		compose_words_add(&named, &compose->arena, volume);
 		options = compose_format(&compose->arena, "%s --abandon-volume %s", options, row[VOLUME]);
 	}
@@ -142,13 +143,11 @@ int compose_check_abandoned(struct compose *compose)
 	if (named.count == 0)
 		return code;
 	if (compose->dry_run) {
-		compose->refusal = compose_format(&compose->arena,
-		                                  "a written volume would be left behind; to allow that, add%s", options);
+		compose->refusal = compose_format(
+			&compose->arena, "a written volume would be left behind; to allow that, add%s", options);
 		return code;
 	}
-	return FAIL_WITH(EXIT_FAILED,
-	                 "nothing has changed; to go on without that data, run `up%s`",
-	                 options);
+	return FAIL_WITH(EXIT_FAILED, "nothing has changed; to go on without that data, run `up%s`", options);
 }
 
 /* ---- Services that miss what `compose run` writes ---- */

@@ -63,7 +63,8 @@ static int store_routes(struct catalog *catalog, const struct definition *defini
 	int code = 0;
 	for (uint32_t i = 0; i < definition->job->route_count; i++) {
 		const struct job_target *route = &definition->job->routes[i];
-		const struct slice values[] = {route->port, route->host, route->path, route->redirect, route->auth, route->options};
+		const struct slice values[] = {route->port,     route->host, route->path,
+		                               route->redirect, route->auth, route->options};
 		for (size_t k = 0; k < sizeof parts / sizeof *parts && code == 0; k++) {
 			char *name = i == 0 ? mem_format("route.%s", parts[k])
 			                    : mem_format("route.%u.%s", i + 1, parts[k]);
