@@ -174,15 +174,15 @@ has "up does not wait for an unhealthy service" \
 gated_project() {
 	local route='"x-clusterd": {"route": {"host": "small.test", "port": 80}}'
 	cat <<END
-{"name": "small", "services": {"first": {"image": "box", $route}, "second": {"image": "box", $route},
+{"name": "small", "services": {"first": {"image": "box", $route}, "second": {"image": "box"${twin:+, $route}},
  "gated": {"image": "box", "restart": "always", "environment": {"V": "$version"}, "command": ["sh", "-c", "[ -e /gate/\$V ] && sleep 1000"],
   "deploy": {"update_config": {"monitor": "2s"}}, "volumes": [{"type": "bind", "source": "$work/jobs/gate", "target": "/gate"}]}}}
 END
 }
 kind=gated
 mkdir "$work/jobs/gate" && touch "$work/jobs/gate/1"
+has "up refuses a route that is taken" "$(twin=1 version=1 compose up)" "small.test/ of job small_second is also that of job small_first"
 version=1 up
-has "up names a route that is taken" "$(cat "$work/up")" "the route small.test/ of job small_second is also that of small_first"
 has "an update fails" "$(version=2 compose up gated)" "gated: the update has failed"
 touch "$work/jobs/gate/2"
 version=2 up
@@ -222,7 +222,7 @@ worker_project() {
 END
 }
 kind=worker
-has "a worker fails" "$(compose up)" "worker: the update has failed"
+has "a worker fails" "$(compose up --abandon-volume state)" "worker: the update has failed"
 printf '%s\n' 'import clusterd' 'worker = clusterd.Worker()' '@worker.task' 'def mail() -> None: pass' 'worker.run()' >"$work/w.py"
 echo "job old { type = worker  exec = [\"$(command -v python3)\", \"-B\", \"$work/w.py\"]
 	env = {PYTHONPATH: \"$compose_here/../../../sdk/python\"} }" >"$work/old.flow"

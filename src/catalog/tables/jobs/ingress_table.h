@@ -41,8 +41,8 @@
 	"  " INGRESS_ROUTE_PART("redirect") " AS redirect, v.id || '/' || v.version || '/' || " INGRESS_ROUTE_PART("port") " AS target" \
 	"  FROM listed AS v CROSS JOIN job_setting AS p ON p.name = v.name AND p.version = v.version" \
 	"  AND p.setting GLOB 'route.*' AND (p.setting GLOB '*.port' OR p.setting GLOB '*.redirect'))" \
-	" SELECT json_object('routes', (SELECT json_group_array(json_array(host, path, redirect, name, iif(options IS NULL, target, NULL)," \
-	"  idle, json(iif(options IS NULL, NULL, json_array(target, auth, json(options))))))" \
+	" SELECT json_object('routes', (SELECT json_group_array(json_array(host, path, redirect, name," \
+	"  iif(options IS NULL, target, NULL), idle, json(iif(options IS NULL, NULL, json_array(target, auth, json(options))))))" \
 	"  FROM (SELECT * FROM declared ORDER BY " ROUTE_ORDER("name", "id") ", idle, version DESC, host, path))," \
 	" 'upstreams', (SELECT json_group_array(json_array(name, json(list))) FROM (SELECT name, json_group_array(" \
 	"  printf(iif(instr(address, ':'), '[%s]:%d', '%s:%d'), address, port)) AS list FROM (" \
