@@ -41,10 +41,9 @@ def snakemake():
 
 
 def gated_square(number):
-    from submitit import JobEnvironment
-
     subprocess.run(GATE, shell=True, check=True)
-    return number * number, JobEnvironment().job_id
+    form = "{SLURM_ARRAY_JOB_ID}_{SLURM_ARRAY_TASK_ID}" if "SLURM_ARRAY_JOB_ID" in os.environ else "{SLURM_JOB_ID}"
+    return number * number, form.format_map(os.environ)
 
 
 def dask():
