@@ -19,6 +19,8 @@ services() { find "$system"/etc/{init.d,systemd/system} ! -type d | sort; }
 
 echo "Installing the compiler, Python and CMake"
 quietly build/install.log install_python "$system"
+sed -n 's|/debian \([a-z]*\) main|/debian-security \1-security main|p' "$system/etc/apt/sources.list" \
+	>"$system/etc/apt/sources.list.d/security.list" # Debian 12 has Clang 22 only there.
 quietly build/install.log as_root sh -ec 'apt-get update && apt-get install -y --no-install-recommends clang-22'
 micromamba create -qy --always-copy -p "$system/usr/local/lib/cmake" --relocate-prefix /usr/local/lib/cmake -c conda-forge cmake=4.4
 ln -s /usr/local/lib/cmake/bin/{cmake,cpack,ctest} "$system/usr/local/bin"
