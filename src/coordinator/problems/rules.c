@@ -3,6 +3,7 @@
 #include "base/error_summary.h"
 #include "base/json_reader.h"
 #include "coordinator/verdict.h"
+#include "records/namespace.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -163,14 +164,15 @@ void rule_blocked_project(struct problem_list *list, const struct catalog_failur
 	struct problem *problem = problem_add(list, PROBLEM_PROJECT_BLOCKED, project->name,
 	                                      "services that were not started or updated: %" PRIu64 "; %.*s",
 	                                      project->failed, SLICE_ARGS(project->error));
+	const char *where = name_prefix(project->name).size != 0 ? " in the project's namespace" : "";
 	if (is_applied)
-		problem_remedy(list, problem, "Correct the job that has failed. Then run `clusterctl apply` again%s.",
-		               way_back != 0 ? ", or `clusterctl project revert`" : "");
+		problem_remedy(list, problem, "Correct the job that has failed. Then run `clusterctl apply` again%s%s.",
+		               where, way_back != 0 ? ", or `clusterctl project revert`" : "");
 	else if (way_back != 0)
 		problem_remedy(list, problem,
-		               "Correct any service that has failed. Then run `clusterctl compose up` again, or "
+		               "Correct any service that has failed. Then run `clusterctl compose up` again%s, or "
 		               "`clusterctl compose -p %.*s revert %" PRIu64 "`.",
-		               SLICE_ARGS(project->name), way_back);
+		               where, SLICE_ARGS(project->name), way_back);
 }
 
 /* No quiet period lies between the crashes, so the problem ends only with one. */

@@ -29,6 +29,7 @@ done
 until_true "db is the database of default there" reads default "password of default"
 until_true "and that of staging there" reads staging "password of staging"
 same "neither shows a prefix" "$(compose staging shop ps | grep -c '~')" 0
+has "without a namespace, the stored name selects the project" "$("$CLUSTERCTL" compose -p staging~shop ps 2>&1)" staging~shop_web
 has "the same file changes nothing" "$(compose staging shop up)" unchanged
 tasks() { value_of a "SELECT a.id FROM allocation AS a JOIN job AS j ON j.id = a.job WHERE a.finished_ms IS NULL AND name NOT GLOB '*~*'"; }
 before=$(tasks)

@@ -6,6 +6,7 @@
 #include "input.h"
 #include "executor/files/file_io.h"
 #include "queries/cluster.h"
+#include "records/namespace.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -428,6 +429,7 @@ int compose_find_name(struct compose *compose)
 	if (name == NULL)
 		return compose_load(compose);
 	compose->name = name;
+	name = name_short(slice_of(name)).data; /* Messages name the project of another namespace with its prefix. */
 	if (name[0] == '\0' || name[strspn(name, NAME_CHARACTERS)] != '\0')
 		return FAIL_WITH(EXIT_USAGE, "the name of a project consists of lowercase letters, digits, - and _");
 	int code = compose_cells(compose, SQL(KEY_EXISTS, compose_format(&compose->arena, LIKE_DOCKER_KEY "%s", name)),
