@@ -78,7 +78,7 @@ REFUSED = {
     "race": lambda ctx: ctx.race(ctx._execution.loop.create_future()), "publish": lambda ctx: ctx.publish("a", 1),
     "stream": lambda ctx: ctx.stream("a").write(1), "label": lambda ctx: ctx.label("a", "b"),
     "link": lambda ctx: ctx.link("go"), "changed": lambda ctx: ctx.changed("unknown"),
-    "restart": lambda ctx: ctx.restart(),
+    "restart": lambda ctx: ctx.restart(), "event": lambda ctx: ctx.event("go"), "emit": lambda ctx: ctx.emit("go"),
 }
 REPEATABLE = {"instance", "workflow", "traceparent", "replaying", "interrupted", "log", "now", "random", "uuid"}
 

@@ -12,6 +12,7 @@
 #include <fcntl.h>
 #include <ftw.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -35,8 +36,9 @@ static inline int processes_with(const char *file_name, const char *text)
 	struct dirent *entry;
 	int count = 0;
 	DIR *directory = opendir("/proc");
-	assert_non_null(directory);
-	while (directory != NULL && (entry = readdir(directory)) != NULL) {
+	if (directory == NULL)
+		abort();
+	while ((entry = readdir(directory)) != NULL) {
 		snprintf(path, sizeof path, "/proc/%s/%s", entry->d_name, file_name);
 		int file = entry->d_name[0] >= '1' && entry->d_name[0] <= '9' ? open(path, O_RDONLY) : -1;
 		if (file < 0)

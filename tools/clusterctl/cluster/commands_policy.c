@@ -5,8 +5,7 @@ static const struct command_line commands[] = {
 	{
 		.words = "partition set",
 		.usage = "NAME",
-		.summary = "create or change a partition for people's jobs; the value `unset` removes a default or "
-                           "ceiling",
+		.summary = "create or change a partition for people's jobs; the value `unset` removes a limit",
 		.example = "clusterctl partition set short --default --default-time 1h --max-time 1d",
 		.values_min = 1,
 		.values_max = 1,
