@@ -28,5 +28,6 @@ if(NOT CLUSTERD_SANITIZE)
     ENVIRONMENT PYTHONPATH=${CMAKE_SOURCE_DIR}/sdk/python)
 endif()
 
-add_custom_target(budget COMMAND ${check} --rewrite COMMAND ${workers} --rewrite DEPENDS clusterd-counts
-  VERBATIM USES_TERMINAL)
+set(with_python ${CMAKE_COMMAND} -E env --modify PATH=path_list_prepend:${CMAKE_SOURCE_DIR}/build/python/bin)
+add_custom_target(budget COMMAND ${with_python} ${check} --rewrite COMMAND ${with_python} ${workers} --rewrite
+  DEPENDS clusterd-counts VERBATIM USES_TERMINAL)
