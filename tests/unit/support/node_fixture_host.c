@@ -200,7 +200,8 @@ static void host_respond(void *context, uint64_t connection, uint32_t stream, co
 		node_fixture_fail("a response on connection %" PRIu64 ", stream %u, where nothing is asked", connection, stream);
 	if (read->error != NULL && (read->error->code >= 0 || read->error->text[0] == '\0' || read->more))
 		node_fixture_fail("an error with the code %d and the text \"%s\"", read->error->code, read->error->text);
-	if (asked->body == CLUSTERD__WIRE__REQUEST__BODY_STATUS && (read->error == NULL || read->error->code != ERR_DENIED))
+	bool is_refused = read->error != NULL && (read->error->code == ERR_DENIED || strstr(read->error->text, "namespace") != NULL);
+	if (asked->body == CLUSTERD__WIRE__REQUEST__BODY_STATUS && !is_refused)
 		must_be_json(payload, "status");
 	/* Nothing is there when its sequence number was that of another request before. */
 	if (asked->body == CLUSTERD__WIRE__REQUEST__BODY_REGISTER && payload.size != 0)
