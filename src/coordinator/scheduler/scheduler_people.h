@@ -4,8 +4,8 @@
 #ifndef CLUSTERD_COORDINATOR_SCHEDULER_PEOPLE_H
 #define CLUSTERD_COORDINATOR_SCHEDULER_PEOPLE_H
 
-void person_attach(struct scheduler *scheduler, struct job *job,
-                   const struct job_settings *settings); /* if it is personal */
+/* This does nothing unless the job is a person's. */
+void person_attach(struct scheduler *scheduler, struct job *job, const struct job_settings *settings);
 void person_detach(struct scheduler *scheduler, struct job *job);
 void person_count(struct scheduler *scheduler, struct person *person, const struct allocation *allocation,
                   int32_t sign);

@@ -289,7 +289,8 @@ static int task_again(struct machine *machine, struct job *job, const struct all
 		return 0; /* the job was made smaller meanwhile: it counts as never placed */
 	struct job_task *waiting = task_wait(job, ended->task);
 	bool never_began = ended->exit.cause == END_CAUSE_NODE_FAULT || ended->exit.cause == END_CAUSE_OTHER_UID;
-	waiting->attempts = ended->attempt - never_began; /* The next one must not take itself for a restart. */
+	/* An attempt that its node could not start is not counted, so the next attempt is not a restart. */
+	waiting->attempts = ended->attempt - never_began;
 	waiting->last_node = ended->node;
 	waiting->failures = ended->failures;
 	waiting->window_ms = ended->window_ms;
