@@ -21,7 +21,8 @@ _idle: list[Any] = []
 
 
 def _is_in_use() -> bool:
-    return "django.db" in sys.modules and bool(sys.modules["django.conf"].settings.configured)
+    is_imported = hasattr(sys.modules.get("django.db"), "connections")  # Another thread may be importing it.
+    return is_imported and bool(sys.modules["django.conf"].settings.configured)
 
 
 @contextlib.contextmanager

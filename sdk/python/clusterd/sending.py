@@ -47,8 +47,9 @@ def always() -> bool:
 
 
 def has_marks(data: Any) -> bool:
-    """Whether release 0.10 has written it with marks. They exist only after `parse_json` has met one."""
-    return _MARKS in sys.modules and bool(sys.modules[_MARKS].has_marks(data))
+    """Whether release 0.10 has written it with marks. They exist only after `parse_json` has imported their module."""
+    search = getattr(sys.modules.get(_MARKS), "has_marks", None)  # Another thread may be importing it.
+    return search is not None and bool(search(data))
 
 
 def _cycle(where: str) -> _CycleError:
