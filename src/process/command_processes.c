@@ -147,14 +147,15 @@ static void note_end(void *context, pid_t pid, int status)
 {
 	struct command_processes *command = context;
 	bool awaits_writers = command->awaited == AWAITS_WRITERS && command->status == 0;
-	const struct process *writer = awaits_writers ? writers_find_killed(command->writers, pid, status) : NULL;
+	int code = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status); /* A shell reports it so. */
+	const struct process *writer = awaits_writers ? writers_find_failed(command->writers, pid, code) : NULL;
 	if (writer != NULL) {
+		bool is_killed = code == 128 + SIGKILL;
 		snprintf(command->notice, sizeof command->notice,
-		         "clusterd: the background process %s (%d) was killed while it wrote an output, perhaps for "
-		         "lack "
-		         "of memory\n",
-		         writer->name, (int)writer->pid);
-		command->status = W_EXITCODE(0, SIGKILL);
+		         "clusterd: the background process %s (%d) %s while it wrote an output%s\n", writer->name,
+		         (int)writer->pid, is_killed ? "was killed" : "failed",
+		         is_killed ? ", perhaps for lack of memory" : "");
+		command->status = is_killed ? W_EXITCODE(0, SIGKILL) : status;
 	}
 	if (pid != command->pid)
 		return;

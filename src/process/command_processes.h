@@ -74,8 +74,8 @@ void command_processes_await(struct command_processes *command, enum command_awa
 
 /* Collects the children that have ended, and looks for awaited processes. Call it after SIGCHLD, and whenever the
  * timeout is not -1. Returns text for the step's log, or NULL. Under AWAITS_WRITERS, that text names the processes for
- * which the wait begins, or the others, which the caller then kills. If a writer has died of SIGKILL, the text names it,
- * and the status becomes that of SIGKILL. */
+ * which the wait begins, or the others, which the caller then kills. If a writer has failed, the text names it, and the
+ * status becomes the writer's. */
 const char *command_processes_update(struct command_processes *command);
 /* Returns the milliseconds until the next update, or -1. No signal reports that a process has left a group or closed a
  * file. */

@@ -10,7 +10,6 @@
 #include <signal.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #define LOOK_MS 250
@@ -262,10 +261,10 @@ bool writers_include(const struct writers *writers, const struct process *proces
 	return leftover != NULL && leftover->is_awaited;
 }
 
-/* A shell exits with 128 plus the number of the signal that has killed its last command. */
-const struct process *writers_find_killed(const struct writers *writers, pid_t pid, int status)
+/* SIGTERM is how a script stops a monitor or a server that logs to an output. */
+const struct process *writers_find_failed(const struct writers *writers, pid_t pid, int code)
 {
 	const struct leftover *leftover = find(writers, pid);
-	bool is_killed = WIFSIGNALED(status) ? WTERMSIG(status) == SIGKILL : WEXITSTATUS(status) == 128 + SIGKILL;
-	return is_killed && leftover != NULL && leftover->writer.pid != 0 ? &leftover->writer : NULL;
+	bool has_failed = code != 0 && code != 128 + SIGTERM;
+	return has_failed && leftover != NULL && leftover->writer.pid != 0 ? &leftover->writer : NULL;
 }

@@ -29,7 +29,8 @@ int writers_timeout(const struct writers *writers); /* Returns the milliseconds 
 /* Returns whether the last look has found a process to wait for. */
 bool writers_are_awaited(const struct writers *writers);
 bool writers_include(const struct writers *writers, const struct process *process);
-/* Takes the wait status of a process. If that shows that a writer has died of SIGKILL, it returns the writer. */
-const struct process *writers_find_killed(const struct writers *writers, pid_t pid, int status);
+/* Takes the exit code of a process, or 128 plus its signal. If that shows that a writer has failed, it returns the
+ * writer. */
+const struct process *writers_find_failed(const struct writers *writers, pid_t pid, int code);
 
 #endif

@@ -52,6 +52,8 @@ WRITERS = {
     "other_killed": ("File", "sh -c 'sleep 1; kill -9 $$' & echo late >made", 'output = "made"'),
     "killed": ("File", f"{KILLED} &", 'output = "made"'),
     "killed_below": ("File", f"timeout 300 {KILLED} &", 'output = "made"'),
+    "failed": ("File", "sh -c 'exec >made; sleep 2; exit 3' &", 'output = "made"'),
+    "failed_substitution": ("File", "echo cut > >(sh -c 'cat; sleep 2; exit 3' >made)", 'output = "made"'),
     "path": ("Path", "setsid sh -c 'sleep 0.8; echo late' >SHARED &", 'output = "SHARED"'),
     "path_opens_late": ("Path", "timeout 300 sh -c 'sleep 1; echo late >SHARED' &", 'output = "SHARED"'),
     "killed_path": ("Path", KILLED.replace("made", "SHARED") + " &", 'output = "SHARED"'),
@@ -269,6 +271,9 @@ class CommandProcesses(FileTest):
                 ended = self.node.get(f"/v1/instances/{instance}?wait=50s")
                 if name.startswith("killed"):
                     self.assertRegex(ended["error"], r"process (sh|sleep) \(\d+\) was killed while it wrote an output")
+                    continue
+                if name.startswith("failed"):
+                    self.assertRegex(ended["error"], r"process (sh|sleep) \(\d+\) failed while it wrote an output")
                     continue
                 result = ended["result"]
                 self.assertEqual(len(result) + 1 if isinstance(result, str) else result["size"], len("late\n"))

@@ -5,6 +5,16 @@
 #include "base/memory.h"
 #include "base/shell_word.h"
 
+/* Bash ignores how a subshell ends in <(…), >(…), an argument's $(…) and a bare `wait`. So a subshell that `-e` is
+ * about to end signals the script first, which is before its reader sees the end of its output. The code 141 is exempt,
+ * because it says that the reader wanted no more. Both traps obey `set +e`. */
+static const char strict_subshells[] =
+	"shopt -s inherit_errexit; set -E; "
+	"trap 'case $?:$- in 0:*e*|192:*e*) exit 1;; *e*) exit;; esac' RTMAX; " /* An interrupted `wait` gives 192. */
+	"trap 'case $BASHPID:$?:$- in $$:*|*:141:*) ;; *e*) "
+	"echo \"$0: line $LINENO: a command has failed with the exit code $?\" >&2; "
+	"kill -s RTMAX $$ 2>&- || :;; esac' ERR; ";
+
 /* A record with a name, such as File, stands for its path. */
 static void visit_variables(struct script_variable variable, script_visitor *visit, void *context)
 {
@@ -47,7 +57,7 @@ struct command_word *script_command(const struct definition *definition, struct 
                                     uint32_t *ret_count)
 {
 	struct buffer whole = BUFFER_EMPTY;
-	buffer_append_string(&whole, "shopt -s inherit_errexit; "); /* Otherwise a failure inside $(…) is ignored. */
+	buffer_append_string(&whole, strict_subshells);
 	for (uint32_t i = 0; i < definition->param_count; i++)
 		script_each_variable(&definition->params[i], SLICE("null"), add_assignment, &whole);
 	buffer_append_slice(&whole, text);

@@ -19,6 +19,7 @@
 #define READS                                             \
 	"{\"name\":\"r.fq\",\"size\":3000000,\"sha256\":" \
 	"\"0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef\"}"
+#define FAILED(code) "script: line 1: a command has failed with the exit code " #code "\n=" #code
 #define MIB (UINT64_C(1) << 20)
 
 static struct registry_fixture fixture;
@@ -108,10 +109,44 @@ static void any_failure_ends_the_script(void **state)
 {
 	(void)state;
 	assert_string_equal(run("process P() -> () { script = \"(exit 3) | cat; echo after\" }", "{}"), "=3");
-	assert_string_equal(run("process P() -> () { script = \"n=$(false; echo 1); echo $n\" }", "{}"), "=1");
+	assert_string_equal(run("process P() -> () { script = \"n=$(false; echo 1); echo $n\" }", "{}"), FAILED(1));
 	assert_string_equal(
 		run("process P(a: Text) -> () { script = \"\"\"\n  true\n  echo $b\n\"\"\" }", "{\"a\":\"\"}"),
 		"script: line 2: b: unbound variable\n=1");
+}
+
+static const char *run_script(const char *script)
+{
+	char source[256];
+	snprintf(source, sizeof source, "process P() -> () { script = \"\"\"%s\"\"\" }", script);
+	return run(source, "{}");
+}
+
+static void a_failure_in_a_subshell_ends_the_script(void **state)
+{
+	static const char *const failing[] = {
+		"cat <(false)",
+		"paste <(false | cat) <(true) | cat; echo after",
+		"mapfile -t lines < <(echo cut; false); echo after",
+		"true $(false); echo after",
+		"f() { local n=$(false); }; f; echo after",
+		"f() { false; }; f & wait; echo after",
+		"true > >(false); wait; echo after",
+	};
+	static const char *const handled[] = {
+		"n=$(false) || echo y",
+		"if [ -z $(false) ]; then echo y; fi",
+		"cat <(false || echo y)",
+		"head -n 1 <(yes)",
+		"set +e; cat <(false); set -e; echo y",
+		"{ false; } | cat || echo y",
+	};
+	(void)state;
+	for (size_t i = 0; i < COUNT(failing); i++)
+		assert_string_equal(run_script(failing[i]), FAILED(1));
+	for (size_t i = 0; i < COUNT(handled); i++)
+		assert_string_equal(run_script(handled[i]), "y\n=0");
+	assert_string_equal(run_script("n=$(sh -c 'exit 3'; true)"), FAILED(3));
 }
 
 static void lines_have_no_escapes_and_lose_their_indentation(void **state)
@@ -298,6 +333,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(parameters_are_variables_and_never_code),
 		TEST(any_failure_ends_the_script),
+		TEST(a_failure_in_a_subshell_ends_the_script),
 		TEST(lines_have_no_escapes_and_lose_their_indentation),
 		TEST(mistakes_are_errors),
 		TEST(standard_input_is_empty_if_the_command_has_every_argument),
