@@ -1,4 +1,4 @@
-"""Packs the SDK and Debian's humanize as wheels, so that a page can run pip without an index.
+"""Packs the SDK and the tests' humanize as wheels, so that a page can run pip without an index.
 
 Usage: wheelhouse.py DIRECTORY
 """
@@ -7,9 +7,11 @@ import sys
 import zipfile
 from pathlib import Path
 
+import humanize
+
 PACKAGES = {
     "clusterd": Path(__file__).resolve().parents[2] / "sdk/python/clusterd",
-    "humanize": Path("/usr/lib/python3/dist-packages/humanize"),
+    "humanize": Path(humanize.__file__).parent,
 }
 
 directory = Path(sys.argv[1])
