@@ -39,6 +39,7 @@
 #include "catalog/schema11/workload.h"
 #include "catalog/schema12/people.h"
 #include "catalog/schema13/host_paths.h"
+#include "catalog/schema13/large_rows.h"
 #include "catalog/schema13/logins.h"
 #include "catalog/schema13/namespaces.h"
 #include "catalog/schema13/policy.h"
@@ -59,11 +60,11 @@
  * it.
  *
  * Why the tables are as they are:
- * - Rows of one instance lie together: pi_call and pi_history are clustered by instance, and have no second index to
- *   keep.
+ * - pi_history is clustered by instance, and has no second index to keep. Tables with large values have a rowid; see
+ *   schema13/large_rows.h.
  * - pi_instance_finished answers both "which are unfinished" (NULL comes first, then ascending ids) and "which
  *   finished before".
- * - kv has no second index: putting a key is one search. Which keys a lease has is lease_key's, which most puts leave alone.
+ * - kv has no index on leases. Which keys a lease has is lease_key's, which most puts leave alone.
  * - kv_change is appended to only, and its seq is dense: what is kept is counted, and a version found, without an index.
  * - job_finished and allocation_finished answer which have not ended (NULL comes first) and which ended before, allocation_ended how the
  *   last one of a job ended, also while ten thousand of it have not. job_task has only tasks that wait for another attempt.
@@ -545,6 +546,7 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	/* 13. The same holds for version 12. */
 	"DROP VIEW workload; DROP VIEW node_room;" /* They now find the row of a job in task_request. */
 	NODE_ROOM_VIEW WORKLOAD_VIEW(CALL_READY_MS)
+	SCHEMA_13_LARGE_ROWS
 	SCHEMA_13_PROGRAMS
 	SCHEMA_13_NAMESPACES
 	SCHEMA_13_POLICY

@@ -100,7 +100,6 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_RANGE_SIGNALS] = "DELETE" IN_RANGE("signal"),
 	[STATEMENT_RANGE_CHECKPOINTS] = "DELETE" IN_RANGE("pi_checkpoint"),
 	[STATEMENT_RANGE_INSTANCES] = "DELETE FROM pi_instance WHERE id BETWEEN ?1 AND ?2",
-	/* Without a second index, REPLACE overwrites in place: one search, no delete. */
 	[STATEMENT_CALLS_PUT] = "INSERT OR REPLACE" INTO_FROM_PENDING("pi_call", CALL_COLUMNS),
 	[STATEMENT_CALL_USED] = "UPDATE pi_call SET attempt = ?3 WHERE instance = ?1 AND ref = ?2 AND attempt < ?3"
 				" AND state IN ('failed', 'cancelled')",
@@ -190,8 +189,9 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_NODE_DRAIN] = "UPDATE node SET drain = ?2, drain_until_ms = ?3, drain_awaits_people = ?4 WHERE id = ?1",
 	[STATEMENT_KEY_READ] = "SELECT " ROW_NAMES(KEY_COLUMNS) " FROM kv WHERE key = ?1",
 	[STATEMENT_KEY_STAT] = "SELECT " ROW_NAMES(KEY_STAT_COLUMNS) " FROM kv WHERE key = ?1",
-	/* Without a second index, REPLACE overwrites in place, too. */
-	[STATEMENT_KEY_PUT] = "INSERT OR REPLACE INTO kv (" ROW_NAMES(KEY_COLUMNS) ") VALUES (?1, ?2, ?3, ?4, ?5)",
+	/* REPLACE would move the row, and so write the index too. */
+	[STATEMENT_KEY_PUT] = "INSERT OR FAIL INTO kv (" ROW_NAMES(KEY_COLUMNS) ") VALUES (?1, ?2, ?3, ?4, ?5)"
+			      " ON CONFLICT (key) DO UPDATE SET value = ?2, version = ?3, lease = ?4, created = ?5",
 	[STATEMENT_KEY_UPSERT] = "INSERT OR FAIL INTO kv (" ROW_NAMES(KEY_COLUMNS) ") VALUES (?1, ?2, ?3, ?4, ?5)"
 				 " ON CONFLICT (key) DO UPDATE SET value = ?2, version = ?3, lease = ?4,"
 				 " created = note_stored(created, lease)",

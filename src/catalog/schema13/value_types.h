@@ -7,7 +7,7 @@
 	"CREATE TABLE value_types (" \
 	"  instance INTEGER NOT NULL, kind TEXT NOT NULL, position INTEGER NOT NULL, types TEXT NOT NULL," \
 	"  PRIMARY KEY (instance, kind, position)" \
-	") STRICT, WITHOUT ROWID;"
+	") STRICT;"
 /* clang-format on */
 
 #endif

@@ -134,12 +134,8 @@ static void a_failure_in_a_subshell_ends_the_script(void **state)
 		"true > >(false); wait; echo after",
 	};
 	static const char *const handled[] = {
-		"n=$(false) || echo y",
-		"if [ -z $(false) ]; then echo y; fi",
-		"cat <(false || echo y)",
-		"head -n 1 <(yes)",
-		"set +e; cat <(false); set -e; echo y",
-		"{ false; } | cat || echo y",
+		"n=$(false) || echo y", "if [ -z $(false) ]; then echo y; fi",  "cat <(false || echo y)",
+		"head -n 1 <(yes)",     "set +e; cat <(false); set -e; echo y", "{ false; } | cat || echo y",
 	};
 	(void)state;
 	for (size_t i = 0; i < COUNT(failing); i++)
