@@ -50,6 +50,8 @@ pid_t launch_start(const struct launch *launch, int *ret_failure);
 /* As vfork, but the new process is born in the cgroup with this descriptor, and calls `run`, which must not return. −1: that is not
  * possible here, for whatever reason (launch_clone.c). */
 pid_t launch_clone(int cgroup, void (*run)(void *context), void *context);
+/* As launch_clone, but the new process has a copy of the memory, and returns as from fork. The caller must have one thread. */
+pid_t launch_fork(int cgroup);
 /* The two halves of what the new process does. They return errno's value; launch_execute returns only on failure. */
 int launch_prepare(const struct launch *launch, pid_t parent);
 int launch_execute(char *const *argv, char *const *env);

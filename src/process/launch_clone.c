@@ -9,6 +9,7 @@
 #include <linux/sched.h>
 #include <signal.h>
 #include <sys/syscall.h>
+#include <unistd.h>
 
 #ifdef __has_feature
 #if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer)
@@ -53,3 +54,13 @@ pid_t launch_clone(int cgroup, void (*run)(void *context), void *context)
 }
 
 #endif
+
+pid_t launch_fork([[maybe_unused]] int cgroup)
+{
+#ifdef SANITIZED
+	return -1;
+#else
+	struct clone_args args = {.flags = CLONE_INTO_CGROUP, .exit_signal = SIGCHLD, .cgroup = (unsigned)cgroup};
+	return (pid_t)syscall(SYS_clone3, &args, sizeof args);
+#endif
+}

@@ -18,6 +18,7 @@
 #define START_SECONDS 30
 #define REPORT 3       /* the first descriptor after the standard ones */
 #define WANTS_IDS (-1) /* A report with this failure asks the parent for hiding_map_ids. */
+#define UNBORN (-2)    /* The process was killed before it ran, as Linux may do in a cgroup that was once killed. */
 #define PREFIX "could not be isolated: "
 
 static struct start_report last_report;
@@ -126,8 +127,9 @@ static int await_report(pid_t pid, int report, const struct isolation_person *pe
 			         START_SECONDS);
 		return ETIMEDOUT;
 	}
-	if (read(report, &last_report, sizeof last_report) != (ssize_t)sizeof last_report)
-		return 0;
+	ssize_t size = read(report, &last_report, sizeof last_report);
+	if (size != (ssize_t)sizeof last_report)
+		return size < 0 && errno == ECONNRESET ? UNBORN : 0;
 	if (last_report.failure == WANTS_IDS)
 		return WANTS_IDS;
 	last_report.text[sizeof last_report.text - 1] = '\0';
@@ -136,7 +138,20 @@ static int await_report(pid_t pid, int report, const struct isolation_person *pe
 	return last_report.failure;
 }
 
-pid_t isolation_start(const struct launch *launch, int *ret_failure)
+/* The new process first takes a byte from its socket. If it dies before that, the parent reads ECONNRESET. */
+static pid_t fork_in_cgroup(const struct launch *launch, pid_t parent, const int report[2])
+{
+	char byte = 0;
+	pid_t pid = send(report[0], &byte, 1, MSG_NOSIGNAL) == 1 ? launch_fork(launch->cgroup_entrance) : -1;
+	if (pid != 0)
+		return pid;
+	struct launch inside = *launch;
+	inside.cgroup_entrance = -1;
+	recv(report[1], &byte, 1, 0);
+	isolate(&inside, parent, report[1]);
+}
+
+static pid_t start(const struct launch *launch, bool is_born_in_cgroup, int *ret_failure)
 {
 	int report[2];
 	pid_t parent = getpid();
@@ -144,9 +159,7 @@ pid_t isolation_start(const struct launch *launch, int *ret_failure)
 		*ret_failure = errno;
 		return -1;
 	}
-	if (launch->isolation->hiding == HIDING_ALL && launch->isolation->user.size != 0)
-		account_share_lookups();
-	pid_t pid = fork();
+	pid_t pid = is_born_in_cgroup ? fork_in_cgroup(launch, parent, report) : fork();
 	if (pid == 0)
 		isolate(launch, parent, report[1]);
 	int failure = errno;
@@ -159,6 +172,19 @@ pid_t isolation_start(const struct launch *launch, int *ret_failure)
 	}
 	close(report[0]);
 	return pid;
+}
+
+/* launch_clone.c says why a process should be born in its cgroup. Where that fails, the process joins the cgroup itself. */
+pid_t isolation_start(const struct launch *launch, int *ret_failure)
+{
+	if (launch->isolation->hiding == HIDING_ALL && launch->isolation->user.size != 0)
+		account_share_lookups();
+	pid_t pid = launch->cgroup_entrance >= 0 ? start(launch, true, ret_failure) : -1;
+	if (pid > 0 && *ret_failure != UNBORN)
+		return pid;
+	if (pid > 0)
+		waitpid(pid, NULL, 0);
+	return start(launch, false, ret_failure);
 }
 
 const char *isolation_hiding_obstacle(void)
