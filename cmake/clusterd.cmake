@@ -77,6 +77,8 @@ target_compile_options(clusterd_flags INTERFACE
   -Wformat=2 -Wvla -Wundef -Wwrite-strings -fno-omit-frame-pointer
   $<$<BOOL:${CLUSTERD_WERROR}>:-Werror>)
 target_include_directories(clusterd_flags INTERFACE ${CMAKE_SOURCE_DIR}/src)
+# Each library that is loaded slows the start of a program, and each fork.
+target_link_options(clusterd_flags INTERFACE -Wl,--as-needed)
 if(NOT CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
   # Servers of different architectures must compute the same results.
   target_compile_options(clusterd_flags INTERFACE -fsigned-char -ffp-contract=off)

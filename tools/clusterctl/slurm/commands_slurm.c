@@ -3,6 +3,7 @@
 #include "options.h"
 #include "runner.h"
 
+#include "net/tls.h"
 #include "os/file.h"
 #include "os/log.h"
 
@@ -83,6 +84,7 @@ bool slurm_main(int argc, char **argv, int *ret_code)
 		if (command->name == NULL)
 			return false;
 		slurm_name = command->name;
+		tls_prepare_short_program();
 		*ret_code = run_named(command, argc, argv);
 	}
 	return true;
