@@ -227,6 +227,9 @@ void scheduler_set_room(struct scheduler *scheduler, uint64_t job, uint64_t owne
 /* Looks on other nodes for the new claims that have found no room on their own. Call it after scheduler_set_room for all
  * jobs that have changed, so that no claim takes the room that another task has just left. */
 void scheduler_search_room(struct scheduler *scheduler, uint64_t job);
+/* Gives room back to the claims that have lost it to work which no reservation restrains, if it is free again. Call it after
+ * scheduler_set_room for all jobs that have changed, for the same reason. */
+void scheduler_restore_room(struct scheduler *scheduler);
 /* Whether the job has exactly these claims. */
 bool scheduler_has_room(const struct scheduler *scheduler, uint64_t job, const struct scheduler_claim *claims, size_t count);
 

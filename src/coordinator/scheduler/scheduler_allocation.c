@@ -461,8 +461,10 @@ void scheduler_released(struct scheduler *scheduler, uint64_t id)
 	struct job *job = scheduler->jobs[allocation->job];
 	uint32_t node = allocation->node;
 	struct eviction *eviction = allocation->eviction;
-	if (allocation->lasts)
+	if (allocation->lasts) {
+		reservations_note_losses(scheduler, node);
 		replacement_note_end(scheduler, allocation);
+	}
 	if (allocation->leaving) {
 		scheduler->nodes[node]->cpu_leaving -= allocation->cpu;
 		scheduler->nodes[node]->memory_leaving -= allocation->memory;

@@ -365,7 +365,7 @@ struct scheduler {
 		struct reservation *all;
 		struct job_room *jobs;
 		uint32_t kept;
-		bool are_due; /* The task of a reservation may have become due. */
+		bool are_due, any_lost; /* A reservation's task may have become due, and one may have `lost_room`. */
 	} reservations;
 	uint32_t batch_tasks; /* in the lists of all nodes */
 	struct {

@@ -88,6 +88,47 @@ void reservations_finish(struct scheduler *scheduler)
 		scheduler_set_room(scheduler, scheduler->reservations.jobs->job, 0, NULL, 0);
 }
 
+/* --- room that other work has taken --- */
+
+static bool fits_beside_others(const struct scheduler *scheduler, const struct reservation *one, uint32_t slot)
+{
+	const struct claimant claimant = {one->key.job, one->owner, NO_TASK, one->priority};
+	return node_fits(scheduler, &one->request, slot) &&
+	       reservations_quota(scheduler, &claimant, &one->request, slot) > 0;
+}
+
+static void check_room(struct scheduler *scheduler, struct reservation *one)
+{
+	one->has_room = false; /* It must not count against itself. */
+	one->has_room = fits_beside_others(scheduler, one, one->node);
+	one->lost_room = !one->has_room;
+	scheduler->reservations.any_lost |= one->lost_room;
+}
+
+void reservations_note_losses(struct scheduler *scheduler, uint32_t slot)
+{
+	struct reservation *one;
+	LIST_FOREACH (one, &scheduler->nodes[slot]->reservations, of_node) {
+		if (one->has_room)
+			check_room(scheduler, one);
+	}
+}
+
+void scheduler_restore_room(struct scheduler *scheduler)
+{
+	struct reservation *one = scheduler->reservations.any_lost ? scheduler->reservations.all : NULL;
+	for (scheduler->reservations.any_lost = false; one != NULL; one = one->hh.next) {
+		if (one->lost_room && one->state == RESERVATION_KEPT)
+			check_room(scheduler, one);
+	}
+}
+
+static void set_aside(struct scheduler *scheduler, uint32_t allocation)
+{
+	reservations_note_losses(scheduler, scheduler->allocations[allocation].node);
+	allocation_set_aside(scheduler, allocation);
+}
+
 /* --- finding a node for a claim --- */
 
 /* Returns how many tasks of the job the node has or keeps room for. */
@@ -105,11 +146,9 @@ static bool has_room(const struct scheduler *scheduler, const struct reservation
                      uint32_t slot)
 {
 	const struct job_settings *settings = one->claim.settings;
-	const struct claimant claimant = {one->key.job, one->owner, NO_TASK, settings->priority};
 	uint32_t most = settings->placement == JOB_RANDOM ? 1 : settings->max_per_node;
-	return slot != NO_SLOT && bit_get(shape->class->bits, slot) && node_fits(scheduler, &one->request, slot) &&
-	       (most == 0 || tasks_on(scheduler, one->key.job, slot) < most) &&
-	       reservations_quota(scheduler, &claimant, &one->request, slot) > 0;
+	return slot != NO_SLOT && bit_get(shape->class->bits, slot) && fits_beside_others(scheduler, one, slot) &&
+	       (most == 0 || tasks_on(scheduler, one->key.job, slot) < most);
 }
 
 /* Returns the node with room that has the fewest tasks of the job, or NO_SLOT. */
@@ -174,7 +213,7 @@ static void reserve(struct scheduler *scheduler, struct reservation *one)
 {
 	assert(one->state == RESERVATION_ENDED);
 	one->request = request_of(scheduler, &one->claim);
-	one->has_room = false;
+	one->has_room = one->lost_room = false;
 	if (one->request.cpu == 0 && one->request.memory == 0 && one->request.port_count == 0 &&
 	    one->request.resources.count == 0)
 		return;
@@ -206,7 +245,7 @@ static void reserve_task(struct scheduler *scheduler, struct reservation *one)
 	uint32_t old = table_get(&scheduler->allocation_slots, one->claim.stopping, NO_SLOT);
 	bool frees_room = old != NO_SLOT && !scheduler->allocations[old].leaving;
 	if (frees_room)
-		allocation_set_aside(scheduler, old);
+		set_aside(scheduler, old);
 	reserve(scheduler, one);
 	if (frees_room)
 		allocation_put_back(scheduler, old);
@@ -267,7 +306,7 @@ static void reserve_group(struct scheduler *scheduler, const struct job_room *ro
 		one->needs_node = true;
 		end(scheduler, one);
 	}
-	job_each_allocation(scheduler, room->job, allocation_set_aside);
+	job_each_allocation(scheduler, room->job, set_aside);
 	LIST_FOREACH (one, &room->reservations, of_job) {
 		if (is_of_group(one))
 			reserve(scheduler, one);

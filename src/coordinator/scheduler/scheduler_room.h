@@ -68,8 +68,9 @@ struct reservation {
 	uint64_t owner; /* This is the job, or the worker job whose build it is. */
 	uint32_t node;
 	uint32_t priority;
-	bool has_room; /* The node had the room when it was chosen. Only then does lasting work respect it. */
-	bool has_ids;  /* The ports and counted resources of a stopping task of its group count for it. */
+	bool has_room;  /* The node has the room for it. Only then does lasting work respect it. */
+	bool lost_room; /* It had the room, but work that it does not restrain has taken that. */
+	bool has_ids;   /* The ports and counted resources of a stopping task of its group count for it. */
 	bool needs_node;
 	bool may_search; /* All other claims have had their own nodes, so this one may look at every node. */
 	uint64_t revision;
@@ -92,6 +93,9 @@ void reservation_give_up(struct scheduler *scheduler, uint64_t job,
                          uint32_t task); /* Its replacement has had its turn. */
 /* The reservations that were made on the node while it could not be used may have their room now. */
 void reservations_note_usable(struct scheduler *scheduler, uint32_t slot);
+/* Finds the reservations whose room has been taken. Call it before a lasting task frees room on the node, because they
+ * would otherwise claim that room, which the task needs for its own next attempt. */
+void reservations_note_losses(struct scheduler *scheduler, uint32_t slot);
 void reservations_leave_node(struct scheduler *scheduler, uint32_t slot);
 void reservations_finish(struct scheduler *scheduler);
 

@@ -77,6 +77,7 @@ void rooms_settle(struct node *node)
 		scheduler_set_room(node->placing->scheduler, id, owner, state->claims.all, state->claims.count);
 		table_remove(&state->is_marked, id);
 	}
+	scheduler_restore_room(node->placing->scheduler);
 	for (size_t i = 0; i < state->marked.count; i++)
 		scheduler_search_room(node->placing->scheduler, state->marked.list[i]);
 	state->marked.count = 0;

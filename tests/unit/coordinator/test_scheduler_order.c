@@ -439,6 +439,53 @@ static void a_task_that_starts_elsewhere_frees_its_reservation(void **state)
 	assert_int_equal(next(fixture), 3);
 }
 
+static void crash(struct fixture *fixture, uint64_t job, msec backoff)
+{
+	scheduler_released(fixture->scheduler, allocation_of[job]);
+	scheduler_task_waits(fixture->scheduler, job, 0, fixture->now + backoff);
+	scheduler_set_room(fixture->scheduler, job, 0,
+	                   &(struct scheduler_claim){.settings = settings_of[job], .node = 1}, 1);
+	scheduler_restore_room(fixture->scheduler);
+}
+
+/* Services 1 and 2 fill the node and crash. In between, job 3 of a higher priority takes the room of service 1. */
+static void crash_around_urgent_job(struct fixture *fixture)
+{
+	struct job_settings *service = settings_make(fixture, JOB_SERVICE, JOB_SPREAD, 1), *urgent = batch(fixture, 2);
+	service->cpu = 2000;
+	urgent->priority++;
+	node_add(fixture, 1);
+	for (uint64_t job = 1; job <= 2; job++) {
+		add(fixture, job, service, 0, 0);
+		assert_int_equal(next(fixture), job);
+	}
+	crash(fixture, 1, 1000);
+	add(fixture, 3, urgent, 0, 0);
+	assert_int_equal(next(fixture), 3);
+	crash(fixture, 2, 2000);
+}
+
+static void a_task_whose_room_was_taken_does_not_take_that_of_another(void **state)
+{
+	struct fixture *fixture = *state;
+	crash_around_urgent_job(fixture);
+	pass(fixture, 1000);
+	fixture->now += 1000;
+	assert_int_equal(next(fixture), 2);
+}
+
+static void room_that_was_taken_returns_to_its_task(void **state)
+{
+	struct fixture *fixture = *state;
+	crash_around_urgent_job(fixture);
+	end(fixture, 3);
+	scheduler_restore_room(fixture->scheduler);
+	add(fixture, 4, settings_of[1], 0, 0);
+	pass(fixture, 999);
+	fixture->now++;
+	assert_int_equal(next(fixture), 1);
+}
+
 /* The holder could spare the core for one task, but the end of that task would not be enough for it. */
 static void a_group_waits_if_a_hold_allows_only_its_first_task(void **state)
 {
@@ -532,6 +579,8 @@ int main(void)
 		TEST(a_service_holds_at_once_against_jobs),
 		TEST(a_reservation_lasts_until_the_turn_of_its_task),
 		TEST(a_task_that_starts_elsewhere_frees_its_reservation),
+		TEST(a_task_whose_room_was_taken_does_not_take_that_of_another),
+		TEST(room_that_was_taken_returns_to_its_task),
 		TEST(a_group_waits_if_a_hold_allows_only_its_first_task),
 		TEST(a_service_takes_over_a_hold),
 		TEST(what_the_request_does_not_need_is_used),
