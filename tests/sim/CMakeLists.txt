@@ -161,6 +161,8 @@ add_test(NAME sim/liveness_bites COMMAND clusterd-sim --liveness --bite 40)
 set_tests_properties(sim/liveness sim/liveness_five sim/liveness_bites PROPERTIES TIMEOUT ${long_limit})
 set_tests_properties(sim/cluster_short sim/all_loads sim/operated sim/liveness_short PROPERTIES TIMEOUT ${limit})
 add_test(NAME sim/deployments_short COMMAND clusterd-sim --deployments --seconds 40 --seed 1)
+# With this seed, an update that does not read a changed secret fails beside an old task that does.
+add_test(NAME sim/failed_update COMMAND clusterd-sim --deployments --seconds 20 --seed 71)
 clusterd_seeds(1 200)
 add_test(NAME sim/deployments COMMAND clusterd-sim --deployments --seconds 20 --seed ${first_seed} --seeds 200)
 add_test(NAME sim/deployments_bites COMMAND clusterd-sim --deployments --bite 40)

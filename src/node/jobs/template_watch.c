@@ -27,8 +27,8 @@ struct templated {
 	uint64_t outdated;         /* the newest allocation that was reported as such; 0: none */
 	msec restart_at;
 	uint64_t awaited;        /* the stamp of the last restart that was proposed */
-	uint64_t restarted_with; /* `wanted` at that time */
-	msec restart_seen;       /* The start time of the last restart for a changed secret. */
+	uint64_t restarted_with; /* The last rollout began with this value of `wanted`. */
+	msec restart_seen;       /* The last rollout that was seen began at this time. */
 	uint32_t version_seen;   /* the job's version then, which auto_revert changes */
 	/* For the restart of single tasks: */
 	struct table stale; /* the allocations that were reported as outdated */
@@ -223,29 +223,32 @@ static void send_again(struct node *node, struct templated *entry, const struct 
 	}
 }
 
-/* A restart would disturb a rollout in progress, and would try a failed update again. A failed restart is repeated only
- * with new inputs. */
+/* A restart would disturb a rollout in progress, and would try a failed update again. A failed rollout is repeated only
+ * with new inputs. They are also new if a task that this rollout has started is outdated. */
 static bool may_restart(const struct templated *entry, const struct job *job)
 {
 	const struct rollout *rollout = &job->rollout;
 	if (rollout->state != ROLLOUT_FAILED)
 		return rollout->state == ROLLOUT_COMPLETED || rollout->state == ROLLOUT_REVERTED;
-	return job_placed_definition(job) == job->definition && entry->restarted_with != entry->wanted;
+	return job_placed_definition(job) == job->definition &&
+	       (entry->restarted_with != entry->wanted || entry->outdated >= rollout->first_allocation);
 }
 
-/* A project or an earlier leader may have begun the restart. Repeating it with the same secrets would stop another task
- * that works. */
-static void note_restart(const struct node *node, struct templated *entry, const struct job *job)
+/* A user, a project or an earlier leader may have begun the rollout. Repeating it with the same inputs would stop another
+ * task that works. */
+static void note_rollout(const struct node *node, struct templated *entry, const struct job *job)
 {
 	struct buffer newer = BUFFER_EMPTY;
-	if (job->verdict.secrets == NULL ||
-	    (entry->restart_seen == job->rollout.started_ms && entry->version_seen == job->definition->version))
+	if (entry->restart_seen == job->rollout.started_ms && entry->version_seen == job->definition->version)
 		return;
 	entry->version_seen = job->definition->version;
 	entry->restart_seen = job->rollout.started_ms;
 	if (job_new_secrets(node->machine, job, job->rollout.started_ms, &newer) == 0 && newer.size == 0) {
-		entry->restarted_with = entry->failed_with = entry->wanted;
-		entry->has_failed = true;
+		entry->restarted_with = entry->wanted;
+		if (job->verdict.secrets != NULL) {
+			entry->failed_with = entry->wanted;
+			entry->has_failed = true;
+		}
 	}
 	buffer_finish(&newer);
 }
@@ -330,7 +333,7 @@ void templates_turn(struct node *node)
 		}
 		if (current_inputs(node, entry, job) != entry->sent || entry->mixed)
 			send_again(node, entry, job);
-		note_restart(node, entry, job);
+		note_rollout(node, entry, job);
 		restart_if_due(node, entry, job, now);
 		restart_tasks_if_due(node, entry, job, now);
 	}
