@@ -20,6 +20,7 @@
 
 static struct {
 	struct table wrong_for;  /* by job: for how many milliseconds its verdict has been wrong */
+	struct table counts;     /* by job: its count at the last sample */
 	struct table began_with; /* by rollout: a hash of the secret that was stored when it began */
 	struct table relapses;   /* by job and command: how often it was called ready during a crash loop */
 	struct error unrest;     /* the last objection */
@@ -276,7 +277,10 @@ static void sample_job(struct sim *sim, const struct machine *machine, const str
 	uint64_t rollout = job->id << 32 | job->rollout.first_allocation; /* Each has to watch its own new tasks. */
 	if (job_kind(job) == JOB_SYSTEM)
 		rollout = table_mix(rollout) + sim->server_count; /* A new node gets one more of them. */
-	if (verdict_is_true(machine, job, real)) {
+	/* A task that a higher count adds must last too, and may have started between two samples. */
+	bool has_grown = job->count > table_get(&checks.counts, job->id, 0);
+	table_put(&checks.counts, job->id, job->count);
+	if (has_grown || verdict_is_true(machine, job, real)) {
 		table_remove(&checks.wrong_for, rollout);
 		return;
 	}
