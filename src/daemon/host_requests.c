@@ -77,9 +77,12 @@ static bool admits_person(struct host *host, uint64_t connection, uint32_t strea
 	struct error error;
 	if (request->caller == NULL || request->caller->user[0] == '\0' ||
 	    request->body_case == CLUSTERD__WIRE__REQUEST__BODY_CONTINUE_EXEC ||
-	    request->body_case == CLUSTERD__WIRE__REQUEST__BODY_ATTACH_TASK ||
-	    allocations_check_person(host->allocations, personal_allocation_of(host, request),
-	                             slice_of(request->caller->user), &error) == 0)
+	    request->body_case == CLUSTERD__WIRE__REQUEST__BODY_ATTACH_TASK)
+		return true;
+	const Clusterd__Wire__Caller *caller = request->caller;
+	uint64_t id = personal_allocation_of(host, request);
+	if ((caller->group != 0 ? allocations_check_group(host->allocations, id, caller->group, &error)
+	                        : allocations_check_person(host->allocations, id, slice_of(caller->user), &error)) == 0)
 		return true;
 	refusal.code = error.code;
 	refusal.text = error.text;

@@ -181,7 +181,9 @@ void host_task_token_changed(void *context, uint64_t id, const struct task_token
 	struct node *node = ((struct host *)context)->node;
 	struct token_key key;
 	token_derive(token->text, &key);
-	if (valid && token->worker_job.size != 0)
+	if (valid && token->group != 0)
+		node_add_group_credential(node, &key, id, token->owner, token->group);
+	else if (valid && token->worker_job.size != 0)
 		node_add_worker_credential(node, &key, id, token->worker_job);
 	else if (valid && token->keys.size != 0)
 		node_add_keys_credential(node, &key, id, token->keys);

@@ -393,6 +393,8 @@ void node_add_task_credential(struct node *node, const struct token_key *key, ui
                               enum token_role role);
 void node_add_worker_credential(struct node *node, const struct token_key *key, uint64_t allocation, struct slice job);
 void node_add_keys_credential(struct node *node, const struct token_key *key, uint64_t allocation, struct slice prefix);
+void node_add_group_credential(struct node *node, const struct token_key *key, uint64_t allocation, struct slice owner,
+                               uint64_t job);
 void node_remove_task_credential(struct node *node, const unsigned char identity[TOKEN_IDENTITY_SIZE]);
 
 /* From connections. Messages and payloads are borrowed. */

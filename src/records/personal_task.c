@@ -60,7 +60,7 @@ bool personal_describes_task(struct slice name)
 		"CLUSTERD_HOSTS",      "CLUSTERD_JOB",         "CLUSTERD_JOB_NAME",   "CLUSTERD_MEMORY_MB",
 		"CLUSTERD_NODE",       "CLUSTERD_TASK",        "CLUSTERD_TASKS",      "CLUSTERD_VERSION",
 		"CLUSTERD_WORKERS",    "CUDA_VISIBLE_DEVICES", "CLUSTERD_TIMEOUT_MS", "CLUSTERD_NODES",
-		"CLUSTERD_TASK_ID",    "CLUSTERD_PARTITION",
+		"CLUSTERD_TASK_ID",    "CLUSTERD_PARTITION",   PERSONAL_GROUP_TOKEN,  PERSONAL_GROUP_ADDRESS,
 	};
 	static const char *const prefixes[] = {"CLUSTERD_PORT_", "CLUSTERD_RESOURCE_"};
 	for (size_t i = 0; i < sizeof names / sizeof *names; i++) {

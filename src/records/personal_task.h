@@ -10,6 +10,10 @@
 
 #define PERSONAL_OUTPUT_DEFAULT "%x-%j.%t.out"
 #define PERSONAL_ERRORS_DEFAULT "%x-%j.%t.err"
+/* A task of a group has a token in the first variable, with which it can run commands beside the other tasks of its job.
+ * Only its own node knows that token, and the second variable has the address of that node. */
+#define PERSONAL_GROUP_TOKEN "CLUSTERD_GROUP_TOKEN"
+#define PERSONAL_GROUP_ADDRESS "CLUSTERD_GROUP_ADDRESS"
 /* The first process of a task that has exceeded its memory gets this signal through sigqueue. It is ignored by default. */
 #define PERSONAL_MEMORY_SIGNAL SIGURG
 

@@ -96,6 +96,24 @@ same "its job has that command's status" "$(fields allocated State,ExitCode)" "F
 has "too many nodes are refused" "$(alice sbatch -N 4 --wrap true 2>&1)" "Requested node configuration is not available"
 has "and so is an array on several" "$(alice sbatch -N 2 -a 1-2 --wrap true 2>&1)" "each task of an array runs on one node"
 
+# The job has its own token for its steps, which reaches no other job.
+submit other -N 2 <<<'echo $CLUSTERD_ALLOCATION >other; until [ -e revoked ]; do sleep 0.1; done'
+until_true "another job runs" test -s other
+submit revoked -N 2 <<'END'
+own() { CLUSTERD_ADDRESS=$CLUSTERD_GROUP_ADDRESS CLUSTERD_TOKEN=$CLUSTERD_GROUP_TOKEN "$@" 2>&1; }
+{ own sbatch --wrap true; own scancel $SLURM_JOB_ID; own clusterctl allocation exec $(cat other) -- true; } >refusals
+srun sh -c 'touch begun$SLURM_PROCID; until [ -e revoked ]; do sleep 0.1; done; echo running'
+srun echo later
+srun --pty -N 1 -w "${SLURM_JOB_NODELIST#*,}" echo terminal | tr -d "\r"
+END
+until_true "a step runs on two nodes" test -e begun0 -a -e begun1
+of a token revoke alice >/dev/null
+TOKEN_ALICE=$(of a token create laptop --role submit --user alice)
+touch revoked
+succeeds "its job outlives the token that has submitted it" alice clusterctl job wait "$id"
+same "and so do its steps" "$(xargs <revoked.out)" "running running later later terminal"
+same "the job's token can do nothing else" "$(grep -ci 'permission denied' refusals)" 3
+
 submit lost -N 3 --no-requeue <<<'echo $SLURM_JOB_NODELIST >lost.nodes; srun bash rank & until [ -e fail ]; do sleep 0.1; done; exit 1'
 until_true "a job runs on all nodes" test -s lost0 -a -s lost1 -a -s lost2
 kill_member "$(cut -d , -f 3 lost.nodes)"

@@ -68,6 +68,8 @@ struct task_token {
 	struct slice keys;
 	enum job_access access;
 	struct slice job; /* It confines the token to its namespace. */
+	uint64_t group;   /* For a task of a personal group, this job and its owner give the rights instead. */
+	struct slice owner;
 };
 /* The token of an isolated task becomes valid or invalid. Called from the loop, with the handler's context. */
 typedef void allocations_token_changed(void *context, uint64_t id, const struct task_token *token, bool valid);

@@ -123,6 +123,7 @@ void task_isolate(const struct task *task, struct supervised_options *options,
 void task_isolate_check(const struct task *task, struct child_options *options, struct arena *arena);
 /* The settings in an order, as steps have them too. They borrow from the order and the arena. */
 struct isolation_settings task_isolation_settings(const Clusterd__Wire__TaskOrder *order, struct arena *arena);
+int task_token_derive(struct task *task, struct error *error); /* Sets task->token, if the task gets one. */
 void task_token_announce(const struct task *task, bool valid);
 
 /* ---- task_step.c: for a task whose order has `call->is_step` ---- */

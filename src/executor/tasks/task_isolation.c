@@ -36,6 +36,8 @@ static bool uses_http(const Clusterd__Wire__TaskOrder *order)
 static bool has_token(const struct task *task)
 {
 	const Clusterd__Wire__TaskOrder *order = task->order;
+	if (order->personal != NULL)
+		return order->personal->nodes.len != 0;
 	return !order->call->is_step && (task_is_isolated(task) || uses_http(order) || order->access != ACCESS_UNSET);
 }
 
@@ -83,13 +85,23 @@ void task_token_announce(const struct task *task, bool valid)
 {
 	const struct allocations *allocations = task->allocations;
 	const Clusterd__Wire__TaskOrder *order = task->order;
-	if (task->token != NULL && allocations->token_changed != NULL)
-		allocations->token_changed(allocations->context, task->id,
-		                           &(struct task_token){slice_of(task->token),
-		                                                order->serves ? to_slice(order->job_name) : SLICE(""),
-		                                                to_slice(order->keys), (enum job_access)order->access,
-		                                                to_slice(order->job_name)},
-		                           valid);
+	if (task->token == NULL || allocations->token_changed == NULL)
+		return;
+	const struct task_token token = {
+		.text = slice_of(task->token),
+		.worker_job = order->serves ? to_slice(order->job_name) : SLICE(""),
+		.keys = to_slice(order->keys),
+		.access = (enum job_access)order->access,
+		.job = to_slice(order->job_name),
+		.group = order->personal != NULL ? order->job : 0,
+		.owner = order->personal != NULL ? to_slice(order->personal->owner) : SLICE(""),
+	};
+	allocations->token_changed(allocations->context, task->id, &token, valid);
+}
+
+int task_token_derive(struct task *task, struct error *error)
+{
+	return has_token(task) ? derive_token(task, error) : 0;
 }
 
 void allocations_watch_tokens(struct allocations *allocations, allocations_token_changed *changed)
@@ -230,7 +242,7 @@ static int make_token(struct task *task, struct error *error)
 	                   : 0;
 	if (code != 0 && code != ERR_UNSUPPORTED)
 		return code;
-	return has_token(task) ? derive_token(task, error) : 0;
+	return task_token_derive(task, error);
 }
 
 int task_isolation_plan(struct task *task, struct error *error)

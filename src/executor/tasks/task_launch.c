@@ -104,6 +104,8 @@ static int execute_personal(struct task *task, struct error *error)
 	if (code == 0)
 		code = supervised_start(task->allocations->supervisors, &how, &task_supervised_handler, task,
 		                        &task->supervised, error);
+	if (code == 0)
+		task_token_announce(task, true);
 	arena_finish(&arena);
 	mem_free(work);
 	return code;

@@ -164,7 +164,7 @@ static const char *const *environment_of(const struct task *task, const Clusterd
                                          struct arena *arena)
 {
 	const char **own = task_environment(&task->allocations->options, task->order, "", arena);
-	size_t most = count_entries(input->variables) + 6;
+	size_t most = count_entries(input->variables) + 8;
 	for (size_t i = 0; own[i] != NULL; i++)
 		most++;
 	struct variables variables = {.arena = arena, .list = arena_alloc(arena, (most + 1) * sizeof(char *))};
@@ -182,6 +182,10 @@ static const char *const *environment_of(const struct task *task, const Clusterd
 		variables_set(&variables, SLICE("CLUSTERD_TIMEOUT_MS"), slice_of(limit));
 	if (task->order->personal->nodes.len != 0)
 		variables_set(&variables, SLICE("CLUSTERD_NODES"), to_slice(task->order->personal->nodes));
+	if (task->token != NULL) {
+		variables_set(&variables, SLICE(PERSONAL_GROUP_TOKEN), slice_of(task->token));
+		variables_set(&variables, SLICE(PERSONAL_GROUP_ADDRESS), slice_of(task->allocations->options.address));
+	}
 	if (task->order->personal->task_id != 0)
 		variables_set_number(&variables, "CLUSTERD_TASK_ID", task->order->personal->task_id);
 	return variables.list;
@@ -247,6 +251,7 @@ int task_personal_prepare(struct task *task, const char *work, struct supervised
 	task_personal_remove(task); /* An earlier start may have been refused. */
 	task->order->disk = 0;
 	int code = open_input(task, arena, &input, error);
+	code = code != 0 ? code : task_token_derive(task, error);
 	if (code != 0)
 		return code;
 	how->env = environment_of(task, input, arena);
@@ -331,6 +336,15 @@ const char *const *allocations_personal_environment(struct allocations *allocati
 {
 	const struct task *task = task_find(allocations, id);
 	return task != NULL && task->personal != NULL ? entries_of(NULL, task->personal->variables, arena) : NULL;
+}
+
+int allocations_check_group(struct allocations *allocations, uint64_t id, uint64_t job, struct error *error)
+{
+	const struct task *task = task_find(allocations, id);
+	if (task != NULL && task_job(task) == job)
+		return 0;
+	return error_set(error, ERR_DENIED, "permission denied: node %s has no allocation %" PRIu64 " of job %" PRIu64,
+	                 allocations->options.node_name, id, job);
 }
 
 uint32_t allocations_personal_cpus(struct allocations *allocations, uint64_t id)

@@ -8,6 +8,8 @@
 /* Returns ERR_DENIED unless the allocation is a personal task of this Unix user, and runs neither as root nor as the
  * node's own user. The task may have ended. */
 int allocations_check_person(struct allocations *allocations, uint64_t id, struct slice user, struct error *error);
+/* Returns ERR_DENIED unless the allocation is a task of this job. */
+int allocations_check_group(struct allocations *allocations, uint64_t id, uint64_t job, struct error *error);
 /* Returns the environment with which a personal task has started, or NULL for any other task. The list borrows from the task. */
 const char *const *allocations_personal_environment(struct allocations *allocations, uint64_t id, struct arena *arena);
 /* Returns the whole CPUs of a personal task that runs, or 0 for any other task. */

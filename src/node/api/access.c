@@ -98,6 +98,7 @@ bool access_identify(struct request *request, const unsigned char *identity, str
 	caller->shared_session = identity != NULL;
 	caller->confined = credential->scope.namespace[0] != '\0';
 	caller->user = storage->credential.scope.user;
+	caller->group = credential->scope.group;
 	if (credential_is_of_job(credential))
 		caller->job = storage->credential.scope.job + strlen(JOB_SCOPE_PREFIX);
 	else if (credential->kind == CREDENTIAL_TASK)

@@ -352,6 +352,19 @@ void node_add_keys_credential(struct node *node, const struct token_key *key, ui
 	explicit_bzero(&credential, sizeof credential);
 }
 
+void node_add_group_credential(struct node *node, const struct token_key *key, uint64_t allocation, struct slice owner,
+                               uint64_t job)
+{
+	struct credential credential = {
+		.key = *key, .kind = CREDENTIAL_TASK, .role = TOKEN_ROLE_SUBMIT, .allocation = allocation};
+	snprintf(credential.name, sizeof credential.name, "allocation %" PRIu64, allocation);
+	snprintf(credential.scope.user, sizeof credential.scope.user, "%.*s", SLICE_ARGS(owner));
+	namespace_of_person(owner, credential.scope.namespace);
+	credential.scope.group = job;
+	put(node, &credential);
+	explicit_bzero(&credential, sizeof credential);
+}
+
 void node_remove_task_credential(struct node *node, const unsigned char identity[TOKEN_IDENTITY_SIZE])
 {
 	struct entry *entry = entry_find(node->api->credentials, identity);

@@ -98,9 +98,20 @@ static int check_pipeline(const Clusterd__Wire__Request *message, struct error *
 	return 0;
 }
 
+/* The token of a group's task outlives the token that has submitted the job, so it must not start or change other work.
+ * It can find the tasks of its job and run commands beside them. Their nodes check that they belong to that job. */
+static bool is_open_to_group(const Clusterd__Wire__Request *message)
+{
+	return message->body_case == BODY(STATUS) || message->body_case == BODY(QUERY) ||
+	       message->body_case == BODY(BEGIN_EXEC) || message->body_case == BODY(CONTINUE_EXEC);
+}
+
 int person_check_request(const Clusterd__Wire__Request *message, struct person_claim *ret_claim, struct error *error)
 {
 	*ret_claim = (struct person_claim){0};
+	if (message->caller->group != 0 && !is_open_to_group(message))
+		return error_set(error, ERR_DENIED, "permission denied: token \"%s\" can only run the steps of its job",
+		                 message->caller->name);
 	if (message->n_parts != 0)
 		return deny(message, "changes of secrets, tokens and keys", error);
 	if (person_request_is_of_pipeline(message))

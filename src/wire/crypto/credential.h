@@ -74,6 +74,7 @@ struct token_scope {
 	char job[sizeof JOB_SCOPE_PREFIX + NAME_PREFIX_MAX + JOB_SCOPE_NAME_MAX];
 	bool job_has_scope;                /* the setting `workflows` */
 	char user[PERSONAL_OWNER_MAX + 1]; /* Only a personal token has a Unix user. */
+	uint64_t group;                    /* A task of a personal group can only run steps in the job with this id. */
 };
 
 struct credential {

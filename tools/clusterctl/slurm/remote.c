@@ -42,12 +42,22 @@
 
 /* --- The sender --- */
 
+void remote_choose_token(struct context *context, uint64_t job)
+{
+	if (getenv(PERSONAL_GROUP_TOKEN) == NULL || strtoull(runner_variable("CLUSTERD_JOB", ""), NULL, 10) != job)
+		return;
+	context->token = getenv(PERSONAL_GROUP_TOKEN);
+	context->address = runner_variable(PERSONAL_GROUP_ADDRESS, "");
+	context->address_is_default = false;
+	context->context_name = NULL;
+}
+
 static struct remote_task *tasks_of(const struct slurm_row *row)
 {
 	struct remote_task *tasks = arena_alloc(&slurm_arena, row->node_count * sizeof *tasks);
 	for (size_t i = 0; i < row->node_count; i++) {
 		const struct slurm_row *member = slurm_row_member(row, i);
-		tasks[i] = (struct remote_task){member->allocation, member->node_id, random_id()};
+		tasks[i] = (struct remote_task){row->job->id, member->allocation, member->node_id, random_id()};
 	}
 	return tasks;
 }
@@ -59,8 +69,10 @@ struct remote_task *remote_find_tasks(const char *job, const char *nodes)
 	struct remote_task *tasks = NULL;
 	struct slurm_rows rows;
 	struct waiting waiting = {.context = &context, .interval = 20, .interval_max = 500};
+	uint64_t id = strtoull(job, NULL, 10);
 	bool is_asking = slurm_connect(&context) == 0;
-	while (is_asking && slurm_rows_of_job(&context, strtoull(job, NULL, 10), &rows) == 0) {
+	remote_choose_token(&context, id);
+	while (is_asking && slurm_rows_of_job(&context, id, &rows) == 0) {
 		if (rows.count != 1 || rows.all->state != STATE_RUNNING ||
 		    (nodes != NULL && strcmp(rows.all->node, nodes) != 0))
 			slurm_error("Unable to create step for job %s: Job/step already completing or completed", job);
@@ -86,6 +98,7 @@ static int call_relay(const struct remote_task *task, int number, struct exec_ca
 	call.is_step = true;
 	call.output = STDOUT_FILENO;
 	int code = slurm_connect(&context);
+	remote_choose_token(&context, task->job);
 	code = code != 0 ? code : need_client(&context);
 	code = code != 0 ? code : exec_run(&context, &call);
 	slurm_disconnect(&context);

@@ -10,11 +10,16 @@
 #define REMOTE_LOST (-1)
 #define STEP_KILL_SIGNAL SIGIO /* At this signal, `srun` kills its tasks. */
 
+struct context;
+
 struct remote_task {
-	uint64_t allocation, node;
+	uint64_t job, allocation, node;
 	uint64_t step; /* This random number names one command line among those that run in the task. */
 };
 
+/* If this process runs in that job, makes a context that has not connected yet use the job's own token. Steps then do not
+ * depend on the token that has submitted the job. */
+void remote_choose_token(struct context *context, uint64_t job);
 /* Waits until all tasks of the running job have started, and returns them in order. Unless `nodes` is NULL, the job must
  * still have those nodes. Returns NULL after printing an error. */
 struct remote_task *remote_find_tasks(const char *job, const char *nodes);

@@ -123,6 +123,7 @@ static int enter_job(struct context *context, const struct slurm_arguments *argu
 	struct job_filter filter = {.states = 1U << STATE_RUNNING, .ended_since = MSEC_NEVER};
 	struct slurm_list words = runner_step_command(arguments);
 	struct slurm_rows rows = {0};
+	remote_choose_token(context, strtoull(id, NULL, 10));
 	if (job_filter_add_ids(&filter, id) != 0 ||
 	    (filter.id_count == 1 && slurm_rows_load(context, &filter, &rows) != 0))
 		return EXIT_FAILED;
