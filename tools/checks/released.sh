@@ -16,7 +16,7 @@ commit=4c2ff201af19692556f42860ecdcc59acea81658
 shopt -s nullglob
 exceptions=(tests/compat/released/exceptions/*)
 place=$PWD/build/released-tests-${commit:0:8} new=$PWD/build/dev
-source=$place/source old=$place/helpers tree=$place/tree
+source=$place/source old=$place/helpers patched=$place/patched tree=$place/tree
 product=(src sdk packaging tools docs/reference package.json package-lock.json)
 programs='src/daemon/clusterd|tools/clusterctl/clusterctl|src/lib/clusterd/extensions/store.so'
 
@@ -32,11 +32,13 @@ if [ ! -f "$old/build.ninja" ]; then
 fi
 
 # The tests find the SDKs by relative paths, so they run in a copy of the release that has today's product.
-rm -rf "$tree"
-cp -a "$source" "$tree"
+rm -rf "$patched" "$tree"
+cp -a "$source" "$patched"
+rm -rf "$patched/node_modules" # An earlier run has installed them.
 for change in tests/compat/released/0.10/breaks/* "${exceptions[@]}"; do
-	patch --quiet --force --fuzz 0 -d "$tree" -p 1 <"$change"
+	patch --quiet --force --fuzz 0 -d "$patched" -p 1 <"$change"
 done
+cp -a "$patched" "$tree"
 (cd "$tree" && rm -r "${product[@]}")
 cp -a --parents "${product[@]}" "$tree"
 # Some tests extract an earlier release from the history.
@@ -52,7 +54,7 @@ ln -s "$PWD"/{build,node_modules} "$tree"
 echo "ln -sfn '$source'/node_modules/{@opentelemetry,express,zod} node_modules/" >>"$tree/tests/sdk/typescript_lib.sh"
 # The included file labels the long tests, and applies CLUSTERD_TEST_SLOWNESS.
 printf '%s\n' "include(\"$old/tests/each_test.cmake\")" 'subdirs(tests/cluster tests/http tests/sdk)' \
-	"add_test(typescript_callers node \"$PWD/tests/compat/typescript_callers.js\" \"$source\" \"$PWD\")" |
+	"add_test(typescript_callers node \"$PWD/tests/compat/typescript_callers.js\" \"$patched\" \"$PWD\")" |
 	tee "$old/CTestTestfile.cmake" >"$tree/CTestTestfile.cmake"
 for list in tests/{cluster,http,sdk}/CTestTestfile.cmake; do
 	sed -E "s#/usr/bin/python3#python3#; s#$source#$tree#g; s#$old(/($programs))?\"#$new\\1\"#g" "$old/$list" >"$tree/$list"
