@@ -3,6 +3,7 @@
 #define CLUSTERD_CATALOG_PROBLEMS_H
 
 #include "base/buffer.h"
+#include "catalog/tables/jobs/projects.h"
 #include "records/problem_row.h"
 
 #define NOTICE_WORKFLOW_SETTING "notice_workflow"
@@ -65,9 +66,12 @@
 	  " AND NOT EXISTS (SELECT 1 FROM expired_job WHERE name = f.name AND id > f.id) ORDER BY 1") \
 	X(STATEMENT_FAILED_SERVICE_STOP, "UPDATE job SET state = 'stopped'" \
 	  " WHERE id = ?1 AND state = 'failed' AND parent IS NULL AND type NOT IN ('batch', 'step')") \
-	X(STATEMENT_BLOCKED_PROJECTS, "SELECT project, ?1, min(service || ': ' || coalesce(reason, '')), count(*), 0, 0" \
-	  " FROM project_service WHERE state = 'blocked' OR reason IS NOT NULL AND step NOT IN ('up', 'recreate')" \
-	  " GROUP BY project ORDER BY 1") \
+	X(STATEMENT_BLOCKED_PROJECTS, "WITH held AS (SELECT project, service, state, reason FROM project_service" \
+	  "  WHERE state = 'blocked' OR reason IS NOT NULL AND step NOT IN ('up', 'recreate'))" \
+	  " SELECT project, ?1, (SELECT service || ': ' || coalesce(reason, '') FROM held AS s WHERE s.project = p.project" \
+	  "  ORDER BY state <> 'blocked', EXISTS (SELECT 1 FROM held AS o WHERE o.project = s.project AND o.state = 'blocked'" \
+	  "   AND s.reason = printf('" PROJECT_NEEDS_FAILED "', length(CAST(o.service AS BLOB)), o.service))," \
+	  "  service LIMIT 1), count(*), 0, 0 FROM held AS p GROUP BY project ORDER BY 1") \
 	X(STATEMENT_CRASHES, "SELECT finished_ms, coalesce(iif(length(error) > 1000," \
 	  " substr(error, 1, 300) || ' … ' || substr(error, -700), error), 'signal ' || nullif(exit_signal, 0)," \
 	  " 'exit code ' || exit_code, '') FROM allocation INDEXED BY allocation_ended" \
@@ -127,7 +131,8 @@ int catalog_failed_jobs(struct catalog *catalog, msec since, catalog_failures_vi
 int catalog_failed_services(struct catalog *catalog, catalog_failures_visitor *each, void *context);
 /* Changes the state of such a job to `stopped`. Other jobs are left alone. */
 int catalog_failed_service_stop(struct catalog *catalog, uint64_t job);
-/* Each project with blocked or unfinished updates, with their number and the reason of one. */
+/* Each project with blocked or unfinished updates, with their number and the reason of one. That is a blocked service if
+ * there is any, and never one that is blocked only because it needs another blocked service. */
 int catalog_blocked_projects(struct catalog *catalog, catalog_failures_visitor *each, void *context);
 /* The last instance of the queue that has run to its end, if it has failed. */
 int catalog_failed_last_in_queue(struct catalog *catalog, struct slice queue, catalog_failures_visitor *each,

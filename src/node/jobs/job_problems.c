@@ -10,9 +10,23 @@
 #include "coordinator/state/jobs/job_builds.h"
 #include "coordinator/state/projects/projects.h"
 
+struct search {
+	const struct node *node;
+	struct problem_list *list;
+};
+
+/* An attached job, such as that of `compose run`, has a client that has reported the failure to its user. */
 static void take_failed_job(void *context, const struct catalog_failures *failures)
 {
-	rule_failed_job(context, failures);
+	const struct search *search = context;
+	struct catalog_job_run run = {0};
+	catalog_job_run_read(search->node->catalog, failures->id, &run);
+	const struct definition *failed = registry_find(machine_registry(search->node->machine), failures->name,
+	                                                run.version);
+	if (failed == NULL || failed->kind != DEFINITION_JOB || !failed->job->attached)
+		rule_failed_job(search->list, failures);
+	buffer_finish(&run.name);
+	buffer_finish(&run.args);
 }
 
 static void take_failing_task(void *context, const struct catalog_failures *failures)
@@ -25,14 +39,9 @@ static void take_failed_service(void *context, const struct catalog_failures *fa
 	rule_failed_service(context, failures);
 }
 
-struct project_search {
-	const struct node *node;
-	struct problem_list *list;
-};
-
 static void take_blocked_project(void *context, const struct catalog_failures *blocked)
 {
-	const struct project_search *search = context;
+	const struct search *search = context;
 	struct project project;
 	uint64_t revision = 0;
 	int code = catalog_project_read(search->node->catalog, blocked->name, &project);
@@ -354,12 +363,12 @@ int jobs_find_problems(struct node *node, msec since, struct problem_list *list)
 	if (code == 0)
 		code = catalog_failed_services(node->catalog, take_failed_service, list);
 	if (code == 0)
-		code = catalog_blocked_projects(node->catalog, take_blocked_project,
-		                                &(struct project_search){node, list});
+		code = catalog_blocked_projects(node->catalog, take_blocked_project, &(struct search){node, list});
 	for (struct problem *service = list->of_kind[PROBLEM_SERVICE_UNHEALTHY];
 	     service != NULL && machine_settings(node->machine)->paused; service = service->hh.next)
 		problem_remedy(list, service,
 		               "No task starts while the cluster is paused. To resume it, run: "
 		               "clusterctl setting set paused false");
-	return code != 0 ? code : catalog_failed_jobs(node->catalog, since, take_failed_job, list);
+	return code != 0 ? code
+	                 : catalog_failed_jobs(node->catalog, since, take_failed_job, &(struct search){node, list});
 }

@@ -172,4 +172,21 @@ same "down --volumes names the old copies of its own volumes" "$(grep -o 'shop_[
 has "down --volumes needs no file" "$(cat "$work/down")" "shop_data: deleted"
 until_true "down ends it" is a 0 "SELECT count(*) AS n FROM problem WHERE kind = 'job_failed'"
 has "start does not undo down" "$(shop start)" "the project shop is down"
+
+# --- The problem names the service that has failed, and not one that it has blocked in turn
+cat >chain.json <<END
+{"name": "chain", "services": {"setup": {"image": "box", "command": ["false"]},
+ "back": {"image": "box", "depends_on": {"setup": {"condition": "service_completed_successfully"}}},
+ "api": {"image": "box", "depends_on": {"back": {"condition": "service_started"}}}}}
+END
+chain() { "$CLUSTERCTL" --timeout $((90 * slowness))s compose --json chain.json "$@" 2>&1 </dev/null; }
+cause() { of a sql -o jsonl "SELECT cause FROM problem WHERE subject = 'chain'"; }
+has "a run fails" "$(chain run setup; echo "exit $?")" "exit 1"
+chain up >/dev/null
+until_true "two services are blocked" eval 'cause | grep -q "updated: 2;"'
+has "by the one that has failed" "$(cause)" "back: it needs setup,"
+until_true "which is a problem too" is a 1 "SELECT count(*) AS n FROM problem WHERE subject = 'chain_setup'"
+same "unlike the run, whose client has seen the failure" \
+	"$(value_of a "SELECT count(*) AS n FROM problem WHERE kind = 'job_failed' AND subject GLOB 'chain*'")" 1
+chain down >/dev/null
 finish
