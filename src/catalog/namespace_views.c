@@ -81,7 +81,7 @@ bool namespace_column_is_index(const struct namespace_table *table, const char *
 
 bool namespace_view_counts_all_work(const char *view, unsigned kind)
 {
-	return (kind != VIEWS_PUBLIC && strcmp(view, "node_room") == 0) ||
+	return (kind != VIEWS_PUBLIC && (strcmp(view, "node_room") == 0 || strcmp(view, "active_ingress") == 0)) ||
 	       (kind == VIEWS_OF_PERSON && strcmp(view, "workload") == 0);
 }
 

@@ -288,7 +288,11 @@
 #define PORT_TARGET "iif(e.port_name GLOB 'p[0-9]*', CAST(substr(e.port_name, 2) AS INTEGER), e.port_name)"
 #define PUBLISHED_PORTS \
 	HEALTHY_ENDPOINTS " AS e WHERE e.port AND (" SETTING_OF_PORT("route_only.") " IS NULL OR NOT EXISTS" \
-	" (SELECT 1 FROM job AS i WHERE i.name = '" INGRESS_JOB "' AND i.type = 'system' AND i.state IN ('pending', 'running')))"
+	" (SELECT 1 FROM active_ingress))"
+/* This stands in for the view, which a server of release 0.10 lacks. */
+#define PS_OLD_INGRESS \
+	"active_ingress AS (SELECT 1 FROM job WHERE name = '" INGRESS_JOB "' AND type = 'system'" \
+	" AND state IN ('pending', 'running')),"
 #define PS_TASKS \
 	"SELECT s.value AS service, j.name AS job, a.task, a.id AS allocation, n.name AS node," \
 	" CASE WHEN a.id IS NULL THEN CASE j.state WHEN 'running' THEN 'idle' ELSE j.state END" \
@@ -306,10 +310,11 @@
 	"  AND a.id = (SELECT max(id) FROM allocation WHERE job = j.id AND task = a.task)) LEFT JOIN node AS n ON n.id = a.node" \
 	" WHERE " PS_IS_CURRENT " AND (a.id IS NOT NULL OR j.finished_ms IS NULL) AND " IS_NAMED
 
-/* A format for the whole statement: whether stopped tasks count, the columns, PS_TASKS, the condition for ended tasks,
- * whether exited ones stay, the start of a state, and whether rows without a task, and one-off tasks, are listed. */
+/* A format for the whole statement: PS_OLD_INGRESS or nothing, whether stopped tasks count, the columns, PS_TASKS, the
+ * condition for ended tasks, whether exited ones stay, the start of a state, and whether rows without a task, and one-off
+ * tasks, are listed. */
 #define PS_FORMAT \
-	"WITH wanted AS (SELECT %d AS stopped) SELECT %s FROM (%s AND (a.finished_ms IS NULL OR %s" \
+	"WITH %s wanted AS (SELECT %d AS stopped) SELECT %s FROM (%s AND (a.finished_ms IS NULL OR %s" \
 	" OR %d AND a.state <> 'stopped' OR (j.id, a.task) IN (SELECT job, task FROM job_task)))" \
 	" AS listed WHERE state GLOB '%s*' AND (allocation OR %d) AND (service NOT LIKE '%% (run)' OR %d)" \
 	" ORDER BY service, task, allocation"

@@ -15,7 +15,7 @@ write() { # NAME, AND MORE MEMBERS OF THE VOLUME
 {"name": "$1", "volumes": {"data": {"name": "orders"${2:-}}}, "secrets": {"pw": {"file": "$PWD/password"}}, "services": {
  "db": {"image": "box", "restart": "always", "secrets": [{"source": "pw"}], "deploy": {"update_config": {"monitor": "100ms"}},
   "volumes": [{"type": "volume", "source": "data", "target": "/data"}],
-  "command": ["sh", "-c", "cat /run/secrets/pw >>/data/rows; exec httpd -f -h /data"]},
+  "command": ["sh", "-c", "cat /run/secrets/pw >>/data/rows; exec httpd -f -h /data"]${route:-}},
  "web": {"image": "box", "restart": "always", "command": ["sleep", "1000"], "depends_on": {"db": {"condition": "service_started"}}}}}
 END
 }
@@ -31,6 +31,20 @@ until_true "and that of staging there" reads staging "password of staging"
 same "neither shows a prefix" "$(compose staging shop ps | grep -c '~')" 0
 has "without a namespace, the stored name selects the project" "$("$CLUSTERCTL" compose -p staging~shop ps 2>&1)" staging~shop_web
 has "the same file changes nothing" "$(compose staging shop up)" unchanged
+
+# The port of a route is closed while the ingress is active, although its job is in another namespace.
+route=', "x-clusterd": {"route": {"host": "staging.test", "port": 80}}' write shop
+compose staging shop up --wait >out || fail "the route is refused: $(cat out)"
+has "ps lists the port of a route without an ingress" "$(compose staging shop ps)" "->80"
+echo 'job clusterd_ingress { type = system  exec = ["sleep", "1000"]  on = "absent" }' >ingress.flow
+of a job run ingress.flow >out 2>&1 || fail "the ingress is refused: $(cat out)"
+same "but not with one" "$(compose staging shop ps | grep -c -- '->80')" 0
+of a token create staging --role admin --namespace staging >confined.token
+confined() { "$CLUSTERCTL" --address "$(address_of a)" --token-file confined.token "$@" 2>&1; }
+same "nor to a confined token" "$(confined compose -p shop ps | grep '^db ' | grep -vc -- '->80')" 1
+of a job stop clusterd_ingress >/dev/null
+write shop
+
 tasks() { value_of a "SELECT a.id FROM allocation AS a JOIN job AS j ON j.id = a.job WHERE a.finished_ms IS NULL AND name NOT GLOB '*~*'"; }
 before=$(tasks)
 has "staging is removed with its volume" "$(compose staging shop down --volumes)" "volume all-jobs orders: deleted"

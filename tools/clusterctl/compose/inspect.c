@@ -82,8 +82,10 @@ static int ps(struct compose *compose)
 	/* Without any of the newer options, a task that has exited by itself stays in the list even after `down`. */
 	bool strict = bare || status != NULL || compose->project.like_docker;
 	const char *ended = !all ? "0" : PS_IS_NOT_REMOVED;
-	const char *text = compose_format(&compose->arena, PS_FORMAT, all, column, PS_TASKS, ended, !strict,
-	                                  status != NULL ? status : "", !bare,
+	code = code == EXIT_DONE ? need_client(compose->context) : code;
+	bool has_view = code == EXIT_DONE && cluster_has_feature(compose->context, FEATURE_NAMESPACES) != 0;
+	const char *text = compose_format(&compose->arena, PS_FORMAT, has_view ? "" : PS_OLD_INGRESS, all, column,
+	                                  PS_TASKS, ended, !strict, status != NULL ? status : "", !bare,
 	                                  GIVEN(compose, "--all") || !compose->project.like_docker);
 	code = code == EXIT_DONE ? compose_print_rows(compose, text, 2, bare) : code;
 	return code == EXIT_DONE ? report_steps(compose) : code;
