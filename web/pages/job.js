@@ -23,6 +23,7 @@ import { loadSchedule, pauseButton, scheduleButtons, skippedTimes } from "./sche
 const PROBLEM = "SELECT * FROM problem_record WHERE ended_ms IS NULL AND kind = ? AND subject = ?";
 /** A job's `health` does not tell whether it is paused, because a problem takes precedence there. */
 const PAUSE = "SELECT 1 FROM schedule WHERE job = ? AND paused";
+const PROJECT = "SELECT 1 FROM job_setting WHERE name = ? AND version = ? AND setting = 'project.name'";
 
 /** Only an active batch job that is not a workflow's step can be paused or get another priority. @param {Row} job */
 const isSteerable = ({ type, instance, finished_ms }) => type === "batch" && instance === null && finished_ms === null;
@@ -39,7 +40,7 @@ async function load(id) {
   const job = await loadJob(id);
   const active = job.finished_ms === null;
   const short = active && job.type !== "periodic" && job.running + job.completed < job.count;
-  const [rollout, schedule, waiting, buildRows, problems, pauses, runs] = await Promise.all([
+  const [rollout, schedule, waiting, buildRows, problems, pauses, runs, projects] = await Promise.all([
     active && ["service", "system", "worker"].includes(job.type)
       ? optional(getRow("", `jobs/${id}/rollout`))
       : undefined,
@@ -49,9 +50,11 @@ async function load(id) {
     job.problem ? sql(PROBLEM, job.problem, job.name) : [],
     isSteerable(job) ? optional(sql(PAUSE, id)) : undefined,
     active && job.type === "periodic" ? getPage("jobs", { parent: id, active: true }) : undefined,
+    !active && seesValues() ? sql(PROJECT, job.name, job.version) : [],
   ]);
   const paused = Boolean(schedule?.paused || pauses?.length);
-  return { job, rollout, schedule, waiting, buildRows, problems, paused, runs: runs?.items ?? [] };
+  const isOfProject = projects.length > 0;
+  return { job, rollout, schedule, waiting, buildRows, problems, paused, runs: runs?.items ?? [], isOfProject };
 }
 
 /** @param {View} view @param {Row} job */
@@ -140,11 +143,12 @@ function retryDialog(view, job) {
 }
 
 /** @param {View} view @param {Awaited<ReturnType<typeof load>>} data */
-function actions(view, { job, rollout, schedule, buildRows, paused, runs }) {
+function actions(view, { job, rollout, schedule, buildRows, paused, runs, isOfProject }) {
   const { id, type, version, state, finished_ms } = job;
   const name = job.label ?? job.name;
   const isStartable = job.parent === null && job.instance === null && !job.label;
   const isRetriable = type === "batch" && job.instance === null && job.completed < job.count;
+  if (isOfProject) return null; // Once such a job has ended, only its project can start it again.
   if (finished_ms !== null)
     return [
       isRetriable && ui.changeButton("Retry", "retry", () => retryDialog(view, job)),
