@@ -177,20 +177,24 @@ static bool check_role(struct exchange *exchange, const struct credential *crede
 	return false;
 }
 
-/* The node checks the native requests. The metrics are the only route that reads its state without one. */
-static bool check_confinement(struct exchange *exchange, const struct credential *credential)
-{
-	const char *own = credential->scope.namespace;
-	if (own[0] == '\0' || (strcmp(own, exchange->namespace) == 0 && exchange->route != metrics_routes))
-		return true;
-	reply_problem(exchange, 403, "forbidden", "permission denied: token \"%s\" is confined to the namespace %s",
-	              credential->name, own);
-	return false;
-}
-
 static bool starts_with(const char *text, const char *prefix)
 {
 	return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+/* The node checks the native requests. The metrics are the only route that reads its state without one. The jobs and keys
+ * of backups are in `default`, so the queries of another namespace would report that there are no backups. */
+static bool check_confinement(struct exchange *exchange, const struct credential *credential)
+{
+	const char *own = credential->scope.namespace;
+	bool lacks_backups = exchange->route != NULL && starts_with(exchange->route->path, "/v1/backups") &&
+	                     strcmp(own, NAMESPACE_DEFAULT) != 0;
+	if (own[0] == '\0' ||
+	    (strcmp(own, exchange->namespace) == 0 && exchange->route != metrics_routes && !lacks_backups))
+		return true;
+	reply_problem(exchange, 403, "forbidden", "permission denied: token \"%s\" is confined to the namespace %s%s",
+	              credential->name, own, lacks_backups ? ", which excludes backups" : "");
+	return false;
 }
 
 static const char *bearer_token(const char *header)

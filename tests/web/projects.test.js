@@ -180,6 +180,16 @@ it("follows and searches the logs of a job or a project", async () => {
   await page.getByText('The project shop has no job for a service "alone"').waitFor();
 });
 
+it("leaves it to a project to start its jobs again", async () => {
+  cluster.write("once.flow", 'job once_setup { exec = ["false"]  project = {name: "once", service: "setup"} }');
+  await run("job", "run", "once.flow");
+  await run("job", "wait", "once_setup").catch(() => {});
+  await page.evaluate(() => (location.hash = "/jobs/once_setup"));
+  await page.locator("h1", { hasText: "once_setup" }).waitFor();
+  await page.locator("main").getByText("Failed", { exact: true }).first().waitFor();
+  assert.equal(await page.getByRole("button", { name: /^(Start|Retry)$/ }).count(), 0);
+});
+
 it("shows only the namespace that its menu chooses", async () => {
   cluster.write("copy.flow", `job copy_web { ${SLEEPS} project = {name: "copy", service: "web"}  on = "absent" }`);
   await run("--namespace", "staging", "job", "run", "copy.flow");
@@ -187,4 +197,13 @@ it("shows only the namespace that its menu chooses", async () => {
   await Promise.all([page.waitForEvent("load"), page.getByLabel("Namespace").selectOption("staging")]);
   await open("Projects");
   await shows("copy( Unplaceable)?", "web .* copy_web.* 0");
+});
+
+it("does not tell a confined administrator that the cluster has no backups", async () => {
+  await open("Backups");
+  await page.getByText("No backups are scheduled").waitFor();
+  const token = await run("--namespace", "staging", "token", "create", "staging", "--role", "admin");
+  await page.evaluate((text) => localStorage.setItem("clusterd.token", text), token);
+  await page.reload();
+  await page.getByText("is confined to the namespace staging, which excludes backups").waitFor();
 });
