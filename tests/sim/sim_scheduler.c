@@ -156,7 +156,7 @@ static bool has_room(const struct scheduler *scheduler, const struct job *job)
 {
 	const struct request *request = job_request(job);
 	uint64_t room = 0;
-	if (job->replacement != NULL && job->replacement->stops_first)
+	if ((job->replacement != NULL && job->replacement->stops_first) || job_is_over_quota(scheduler, job))
 		return false;
 	for (uint32_t slot = 0; slot < scheduler->slot_count; slot++) {
 		const struct node *node = scheduler->nodes[slot];
