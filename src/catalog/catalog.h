@@ -175,7 +175,8 @@ int catalog_space(struct catalog *catalog, struct catalog_space *ret_space);
 	NEXT(msec, due_ms, optional)     /* sleep, backoff: when it goes on */ \
 	NEXT(uint32_t, lost, number)     /* of its attempts, the ones that ended without an outcome */ \
 	NEXT(uint32_t, earlier, number)  /* of the others, the ones made before the instance was last retried */ \
-	NEXT(uint32_t, crashes, number)  /* its latest attempts, as far as they were lost with their workers */
+	NEXT(uint32_t, crashes, number)  /* its latest attempts, as far as they were lost with their workers */ \
+	NEXT(uint32_t, batch_max, optional) /* A wait for a batch takes at most this many signals. */
 struct catalog_call { ROW_MEMBERS(CALL_COLUMNS) };
 /* Inserts or replaces the whole row. */
 int catalog_call_put(struct catalog *catalog, const struct catalog_call *call);

@@ -35,7 +35,7 @@
 	BY_NAME(X, "rate_window", "process", false) BY_NAME(X, "rate_value_window", "process", false) \
 	BY_NAME(X, "early_expiry", "process", false) BY_NAME(X, "abandoned_child", "process", false) \
 	BY_NAME(X, "unhandled_signal", "process", false) BY_NAME(X, "file_owner", "name", false) \
-	BY_NAME(X, "secret", "name", false) \
+	BY_NAME(X, "secret", "name", false) X("event_subscriber", "{name t.process}", "process program", "", false) \
 	X("pi_instance", "{indexed t.process}", "process key queue worker_job", "error refusal", false) \
 	X("pi_call", OF_INSTANCE, "process", "error", false) \
 	X("pi_history", OF_INSTANCE, "", "detail", false) \
@@ -47,7 +47,7 @@
 	BY_INSTANCE(X, "timer") BY_INSTANCE(X, "signal") BY_INSTANCE(X, "instance_label") \
 	BY_INSTANCE(X, "instance_deadline") BY_INSTANCE(X, "instance_date") BY_INSTANCE(X, "instance_fork") \
 	BY_INSTANCE(X, "file_release") BY_INSTANCE(X, "stream") BY_INSTANCE(X, "stream_chunk") \
-	BY_INSTANCE(X, "stream_writer") BY_INSTANCE(X, "call_entry") \
+	BY_INSTANCE(X, "stream_writer") BY_INSTANCE(X, "call_entry") BY_INSTANCE(X, "event_listener") \
 	BY_NAME(X, "call_queue", "process", false) \
 	X("call_lane", OF_QUEUE, "", "", false) X("call_share", OF_QUEUE, "", "", false) \
 	BY_TEXT(X, "queue_limit", "name") BY_TEXT(X, "kv", "key") BY_TEXT(X, "kv_change", "key") \

@@ -26,7 +26,7 @@ uint64_t limit_value(const struct process_settings *settings, struct slice args)
 {
 	struct buffer canonical = BUFFER_EMPTY;
 	struct slice value;
-	if (settings->limit_by.size == 0 || !json_member(args, settings->limit_by, &value))
+	if (settings->limit_by.size == 0 || !limit_by_find(settings->limit_by, args, &value))
 		return 0;
 	operation_canonical(value, &canonical);
 	uint64_t hash = hash_more(HASH_START, buffer_slice(&canonical));

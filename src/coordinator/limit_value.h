@@ -9,6 +9,11 @@
 uint64_t limit_value(const struct process_settings *settings, struct slice args);
 uint64_t limit_hash(uint64_t seed, struct slice text); /* of any text; the same on all nodes */
 
+static inline bool settings_have_limits(const struct process_settings *settings)
+{
+	return settings->concurrency != 0 || settings->rate_count != 0 || settings->limit_by.size != 0;
+}
+
 /* The limits of a run, which come with the call and not with a definition. The runs of a workflow share them if they have
  * the same name and the same value of `limit_by`. */
 struct run_limits {

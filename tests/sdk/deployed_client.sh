@@ -20,6 +20,13 @@ def attempt(code: str):
 @worker.workflow
 async def collect(ctx):
     return [await ctx.signal("add"), await ctx.signal("add")]
+@worker.task
+def mourn(error: str):
+    return error
+@worker.workflow(on="Other", limit_by="value.tenant", when_busy="skip", on_failure=mourn)
+async def deliver(ctx, value: dict):
+    await ctx.signal("go")
+    await ctx.event("payroll.due")
 worker.run()
 END
 cat >mail.mjs <<END
@@ -78,6 +85,16 @@ has "a work token gains nothing" \
 quietly deploy --name shop --workflows Other
 has "with a scope, a key must be named after its workflow" "$(attempt 'client.start(sweep, key="order-9")')" 'cannot use the key'
 same "as this one is" "$(attempt 'client.run(sweep, key="sweep-9")')" 1
+same "an event of its scope obeys the flow control" \
+	"$(attempt '[client.emit("Other", {"tenant": each}).started for each in "aab"]')" '[1,0,1]'
+has "it cannot emit another event" "$(attempt 'client.emit("payroll.due")')" "do not match the event payroll.due"
+quietly of a workflow signal "$(one "SELECT min(id) FROM pi_instance WHERE process = 'Deliver'")" go
+has_mourned() { [[ $(one "SELECT result LIKE '%match the event payroll.due%' FROM pi_instance WHERE process = 'Mourn'") = 1 ]]; }
+until_true "or await one, and the handler of its job gets that failure" has_mourned
+printf '%s\n' 'import clusterd' 'worker = clusterd.Worker()' 'worker.task("Spy", on="payroll.due")(lambda: 0)' 'worker.run()' >spy.py
+has "or subscribe to one" \
+	"$(of b deploy --env "PYTHONPATH=$root/sdk/python" --name spy --workflows Other -- python3 -B spy.py 2>&1)" \
+	"the event payroll.due of Spy is outside the worker's scope"
 
 refusal=$(deploy --name staging 2>&1) && fail "the second deployment of the names succeeds"
 has "a second job with the names is refused" "$refusal" "belongs to the worker job shop"
@@ -99,8 +116,9 @@ worker.run()
 END
 deploy_sweep() { of b deploy --env "PYTHONPATH=$root/sdk/python" --name sweeper "$@" -- python3 -B sweep.py 2>&1; }
 has "a name of a current build stays with its job" "$(deploy_sweep --workflows Sweep)" "belongs to the worker job staging"
-sed -i '/^@worker.task(schedule/d' shop.py
+sed -i '/^@worker.task(schedule/d; /^@worker.workflow(on=/d' shop.py
 quietly deploy --name staging
+has "a function that the build has dropped gets no event" "$(of a workflow emit Other '{"tenant": "c"}')" '"started":0'
 has "one that it has dropped moves only on request" "$(deploy_sweep)" "To move it here"
 quietly deploy_sweep --workflows Sweep
 same "and then runs in the other job" "$(of a workflow start Sweep 3 --wait)" -3

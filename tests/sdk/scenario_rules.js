@@ -53,6 +53,28 @@ worker.workflow("Announced", async (ctx) => {
   return [started, woken, years, await ctx.race([shipped, other])];
 });
 
+worker.workflow("Looping", async (ctx) => {
+  const key = ctx.instance;
+  const first = ctx.event("tick", { key });
+  const counts = await Promise.all(range(5).map((n) => ctx.emit("tick", n, { key })));
+  const ticks = [await step(ctx, "tick", await first)];
+  while (ticks.length < 4) ticks.push(await ctx.event("tick", { key }));
+  return [counts.slice(0, 4).map(({ woken }) => woken), ticks];
+});
+
+worker.workflow("Batched", async (ctx) => {
+  const send = (year) => ctx.send(ctx.instance, "date", new Date(`${year}-06-01`));
+  const take = async (max, withinMs) => {
+    const years = (await ctx.signals("date", { max, withinMs })).map((date) => date.getUTCFullYear());
+    return step(ctx, "batch", years);
+  };
+  await Promise.all(range(5).map((n) => send(2030 + n)));
+  const batches = [await take(2), await take(2), await take(2, 10), await take(2, 10)];
+  await send(2035);
+  await ctx.race([ctx.signals("date", { max: 2 }), ctx.sleep(10)]);
+  return [batches, await take(1)];
+});
+
 export async function emitting() {
   const emit = () => new Client().emit("nobody.listens", 1, { key: "a", idempotencyKey: "emitting" });
   return [await emit(), await emit()];

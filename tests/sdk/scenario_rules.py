@@ -86,6 +86,33 @@ async def announced(ctx: Context) -> Any:
     return result
 
 
+@worker.workflow
+async def looping(ctx: Context) -> Any:
+    """The events that come while no wait is open are kept, and are not counted as woken."""
+    first = ctx.event("tick", key=ctx.instance)
+    counts = await asyncio.gather(*(ctx.emit("tick", n, key=ctx.instance) for n in range(5)))
+    ticks = [await step(ctx, "tick", await first)]
+    ticks += [await ctx.event("tick", key=ctx.instance) for _ in range(3)]
+    return [[each.woken for each in counts[:4]], ticks]
+
+
+@worker.workflow
+async def batched(ctx: Context) -> Any:
+    """A batch ends when it is full or its time is over, and keeps the types of its values. A loser takes no signal."""
+    def send(year: int) -> Any:
+        return ctx.send(ctx.instance, "date", datetime.datetime(year, 6, 1, tzinfo=datetime.UTC))
+
+    async def take(size: int, within: float | None = None) -> Any:
+        dates = await ctx.signals("date", datetime.datetime, max=size, within=within)
+        return await step(ctx, "batch", [each.year for each in dates])
+
+    await asyncio.gather(*map(send, range(2030, 2035)))
+    batches = [await take(2), await take(2), await take(2, 0.01), await take(2, 0.01)]
+    await send(2035)
+    await ctx.race(ctx.signals("date", max=2), ctx.sleep(0.01))
+    return [batches, await take(1)]
+
+
 def emitting() -> Any:
     client = clusterd.Client()
     return [client.emit("nobody.listens", 1, key="a", idempotency_key="emitting")._asdict() for _ in range(2)]

@@ -7,9 +7,11 @@ test decides what runs.
 from __future__ import annotations
 
 import asyncio
+import inspect
 import json
 import os
 import subprocess
+import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, Iterator
@@ -19,7 +21,10 @@ import pytest
 from clusterd import Client, Context
 from clusterd.encryption import Encryption
 from clusterd.testing import Node
-from support import until
+from support import SLOWNESS, until
+
+CLUSTERD = Path(os.environ["CLUSTERD_PROGRAM"])
+CLUSTERCTL = CLUSTERD.parents[2] / "tools/clusterctl/clusterctl"
 
 worker = clusterd.Worker()
 
@@ -57,6 +62,47 @@ async def listen(ctx: Context, name: str, key: Any = None, count: int = 1) -> An
     return [await wait for wait in waits]
 
 
+outages: list[str] = []
+
+
+def probe() -> None:
+    if outages:
+        raise ValueError(outages.pop())
+
+
+@worker.workflow
+async def collect(ctx: Context, key: Any) -> Any:
+    """Takes one event. Each signal "take" then says how many more to take. 0 ends it, and -1 runs a step."""
+    got: list[Any] = [await ctx.event("tick", key=key)]
+    while count := await ctx.signal("take"):
+        if count < 0:
+            await ctx.run("probe", probe, retries=0)
+        for _ in range(count):
+            try:
+                got.append(await ctx.event("tick", key=key))
+            except clusterd.StepError as error:
+                got.append(error.cause)
+    return got
+
+
+@worker.workflow
+async def request_reply(ctx: Context) -> Any:
+    reply = ctx.event("quote.given", key=ctx.instance)
+    await ctx.emit("quote.wanted", key=ctx.instance)
+    await ctx.signal("end")
+    return await reply
+
+
+@worker.task(on="invoice.sent", limit_by="value.tenant", concurrency=1)
+def book(value: dict[str, Any]) -> None:
+    pass
+
+
+@worker.workflow(on="invoice.sent", limit_by="value.tenant", concurrency=1, on_failure=alert)
+async def remind(ctx: Context, value: dict[str, Any]) -> None:
+    await ctx.signal("end")
+
+
 RULES: dict[str, Any] = {
     "Watched": {"on_failure": alert}, "Pair": {"limit_by": "tenant", "concurrency": 2}, "Hourly": {"rate": "2/h"},
     "Brisk": {"rate": "1/100ms"}, "Quiet": {"limit_by": "tenant", "debounce": 3600},
@@ -80,8 +126,8 @@ def client(node: Node) -> Client:
 
 
 def clusterctl(node: Node, *words: str) -> subprocess.CompletedProcess[str]:
-    program = Path(os.environ["CLUSTERD_PROGRAM"]).parents[2] / "tools/clusterctl/clusterctl"
-    return subprocess.run([program, "--data-dir", node.directory, *words], capture_output=True, text=True, check=True)
+    command = [str(CLUSTERCTL), "--data-dir", str(node.directory), *words]
+    return subprocess.run(command, capture_output=True, text=True, check=True)
 
 
 def declare(client: Client, name: str, **members: Any) -> None:
@@ -282,12 +328,172 @@ def test_a_wait_gets_one_event_although_no_worker_has_taken_it(client: Client) -
     assert client.wait(instance) == [0, 0]
 
 
-def test_a_refused_event_has_no_effect(client: Client) -> None:
+def collecting(client: Client, key: Any) -> int:
+    """Returns an instance that has taken the event 0, and has no open wait for another."""
+    instance = client.start(collect, key)
+    until(lambda: list(client.calls(instance)))
+    assert client.emit("tick", 0, key=key).woken == 1
+    until(lambda: len(list(client.calls(instance))) == 2)
+    return instance
+
+
+def take(client: Client, instance: int, *counts: Any) -> Any:
+    for count in *counts, 0:
+        client.signal(instance, "take", count)
+    return client.wait(instance, 10 * SLOWNESS)
+
+
+def test_an_instance_keeps_the_events_between_its_waits_and_drops_the_rest_quietly(client: Client) -> None:
+    instance = collecting(client, "loop")
+    assert [client.emit("tick", n, key="loop").woken for n in range(1, 22)] == [0] * 21
+    assert take(client, instance, 19) == list(range(20))
+    assert "signal_unhandled" not in [event["kind"] for event in client.history(instance)]
+    for table in "signal", "event_listener":
+        assert client.sql(f"SELECT * FROM {table} WHERE instance = ?1", instance) == []
+
+
+def test_a_full_queue_refuses_no_event_and_fails_the_wait_after_the_kept_ones(client: Client) -> None:
+    instance = collecting(client, "full")
+    for n in range(1, 11):
+        assert client.emit("tick", [n, "x" * 1_000_000], key="full") == (0, 0)
+    client.emit("tick", "small", key="full")
+    client.signal(instance, "take", 10)
+    until(lambda: client.sql("SELECT 1 FROM pi_call WHERE instance = ?1 AND ref = 12", instance))
+    assert client.emit("tick", "later", key="full").woken == 1
+    waits = client.sql("SELECT result ->> iif(state = 'done', 0, 'cause') AS got, result FROM pi_call"
+                       " WHERE instance = ?1 AND ref > 2 AND ref <= 12 ORDER BY ref LIMIT 2 OFFSET 8", instance)
+    assert [waits[0]["got"], waits[1]["result"]] == ["limit", '"later"']
+    client.terminate(instance)
+
+
+def test_listeners_beyond_the_limits_of_an_event_miss_it_and_the_latest_ones_keep_it(client: Client) -> None:
+    first = collecting(client, "many")
+    others = client.start_many(collect, [{"key": "many"}] * 67)
+    until(lambda: len(client.sql("SELECT 1 FROM event_listener WHERE key = '\"many\"'")) == 68)
+    assert client.emit("tick", 1, key="many").woken == 67
+    client.emit("tick", "x" * 1_000_000, key="many")
+    assert take(client, first, 2) == [0, 1, "limit"]
+    assert len(take(client, others[0], 1)[1]) == 1_000_000
+    client.bulk("terminate", workflow="Collect")
+
+
+@pytest.mark.parametrize("action", ["retry", "fork"])
+def test_a_retry_and_a_fork_get_the_kept_events_and_listen_again(client: Client, action: str) -> None:
+    instance = collecting(client, action)
+    client.emit("tick", 1, key=action)
+    outages.append("once")
+    client.signal(instance, "take", -1)
+    until(lambda: client.instance(instance)["state"] == "failed")
+    client.emit("tick", "too late", key=action)
+    if action == "retry":
+        client.retry(instance)
+    else:
+        instance = client.fork(instance, from_ref=3)
+    client.emit("tick", 2, key=action)
+    assert take(client, instance, 2) == [0, 1, 2]
+
+
+def test_a_wait_that_is_opened_before_a_request_gets_a_quick_reply(client: Client) -> None:
+    asked = listening(client, "quote.wanted", client.start("Watched") + 2)
+    instance = client.start(request_reply)
+    client.wait(asked)
+    assert client.emit("quote.given", 7, key=instance).woken == 1
+    assert end(client, instance) == 7
+
+
+def test_a_subscriber_that_an_event_does_not_fit_fails_alone(client: Client) -> None:
     instance = listening(client, "stock.out")
-    with pytest.raises(clusterd.APIError, match="cannot start Restock"):
-        client.emit("stock.out", "no number")
-    assert client.emit("stock.out", 0) == (1, 1)
-    assert client.wait(instance) == [0]
+    assert client.emit("stock.out", "no number") == (1, 1)
+    assert client.wait(instance) == ["no number"]
+    failed = client.instance(instance + 1)
+    assert (failed["state"], failed["args"]["value"]) == ("failed", "no number")
+    assert "the event does not fit Restock" in failed["error"]
+    client.retry(failed["id"])
+    with pytest.raises(clusterd.WorkflowError, match="value"):
+        client.wait(failed["id"])
+
+
+def test_limit_by_names_a_member_of_the_value(client: Client) -> None:
+    for value in {"tenant": "a", "n": 1}, {"tenant": "a", "n": 2}, {"tenant": "b"}, {}:
+        assert client.emit("invoice.sent", value).started == 2
+    *fitting, misfit = sorted(client.instances(workflow="Remind"), key=lambda row: row["id"])
+    assert [(row["queue"], row["phase"]) for row in fitting] == [
+        ("Remind[a]", None), ("Remind[a]", "queued"), ("Remind[b]", None)]
+    assert 'no member "value.tenant"' in client.wait(handlers(client, misfit["id"])[0])[-1]
+    until(lambda: sorted(row["state"] for row in client.instances(workflow="Book")) == ["completed"] * 3 + ["failed"])
+
+
+def test_a_worker_ends_the_subscription_of_its_last_function(client: Client, monkeypatch: Any) -> None:
+    monkeypatch.setenv("CLUSTERD_DECLARE_AS", "porch")
+    (before := clusterd.Worker(client)).workflow("Greet", on="guest.came")(hold)
+    for program, started in (before, 1), (clusterd.Worker(client), 0):
+        program.register()
+        assert client.emit("guest.came").started == started
+
+
+def test_a_program_ends_the_subscriptions_that_it_no_longer_declares(client: Client) -> None:
+    def started_after(program: str | None, *names: str) -> int:
+        body = {"workflows": [{"name": name, "on": ["door.opened"]} for name in names], "program": program}
+        client.transport.write("POST", "/v1/declarations", json.dumps(body).encode())
+        return client.emit("door.opened").started
+
+    assert [started_after("bell", "Ring", "Knock"), started_after("lamp@1", "Light")] == [2, 3]
+    assert [started_after("bell", "Ring"), started_after("bell")] == [2, 1]
+    assert [started_after("lamp@1", "Dim"), started_after("lamp@2", "Light")] == [2, 1]
+    assert [started_after(None, "Knock"), started_after("bell")] == [2, 2]
+
+
+@pytest.mark.parametrize("kind", ["run", "call"])
+def test_the_steps_of_the_values_take_turns(kind: str) -> None:
+    order, may_go, single = [], threading.Event(), clusterd.Worker(concurrency=1)
+
+    @single.step
+    def work(tenant: str) -> None:
+        may_go.wait()
+        order.append(tenant)
+
+    @single.workflow(limit_by="tenant", rate="1000/s")
+    async def sync(ctx: Context, tenant: str) -> None:
+        await (ctx.call(work, tenant) if kind == "call" else ctx.run("work", inspect.unwrap(work), tenant, retries=0))
+
+    with Node() as node:
+        node.serve(single)
+        instances: list[int] = []
+        try:
+            for tenants in ["large"] * 30, ["small"]:
+                instances += node.client.start_many(sync, [{"tenant": each} for each in tenants])
+                until(lambda: len(node.client.sql("SELECT 1 FROM pi_call")) == len(instances))
+        finally:
+            may_go.set()
+        node.client.wait(instances[-1])
+        assert order.index("small") < 10
+
+
+def test_the_rules_survive_a_backup_and_restore(tmp_path: Path) -> None:
+    with Node() as old:
+        old.serve(worker)
+        keeper, watched = collecting(old.client, "saved"), old.client.start("Watched")
+        old.client.emit("tick", 1, key="saved")
+        waiter, counts = listening(old.client, "stock.low"), old.client.emit("stock.out", 1, idempotency_key="once")
+        pairs, hourly = (old.client.start_many(name, [{}] * 3) for name in ("Pair", "Hourly"))
+        running, quiet = old.client.start("Skip"), old.client.start("Quiet")
+        clusterctl(old, "snapshot", "save", str(tmp_path / "backup.db"))
+    restore = f'"{CLUSTERCTL}" snapshot restore "{tmp_path}/backup.db" --data-dir "$2"'
+    (program := tmp_path / "restored").write_text(f'#!/bin/sh\n{restore} && exec "{CLUSTERD}" "$@"\n')
+    program.chmod(0o755)
+    with Node(program=str(program)) as new:
+        client = new.client
+        assert (client.start("Skip"), client.start("Quiet")) == (running, quiet)
+        assert phases(client, pairs[2], hourly[2], client.start("Hourly")) == ["queued"] * 3
+        assert client.emit("stock.out", 1, idempotency_key="once") == counts
+        assert len(list(client.instances(workflow="Restock"))) == 1
+        assert (client.emit("stock.low", 2), client.emit("tick", 2, key="saved")) == ((1, 1), (0, 0))
+        new.serve(worker)
+        assert (client.wait(waiter), take(client, keeper, 2)) == ([2], [0, 1, 2])
+        end(client, pairs[0])
+        until(lambda: phases(client, pairs[2]) == [None])
+        fail(client, watched)
+        assert len(handlers(client, watched)) == 1
 
 
 def test_an_event_has_at_most_10000_receivers(client: Client) -> None:
@@ -334,6 +540,8 @@ def test_a_scoped_token_reaches_only_the_events_and_handlers_of_its_patterns(nod
         for members in {"on": ["stock.low"]}, {"on_failure": "Alert"}:
             with pytest.raises(clusterd.APIError, match="outside the worker's scope"):
                 declare(work, "ShopBad", **members)
+        with pytest.raises(clusterd.APIError, match="the name of a program"):
+            work.transport.write("POST", "/v1/declarations", b'{"program": "bell"}')
         shop = clusterd.Worker(work)
 
         @shop.workflow(on="shop.closed")

@@ -2,7 +2,8 @@
 
     PYTHONPATH=sdk/python python3 tools/bench/start_rules.py build/release [--waiting 1000000] [--backlog 100000]
 
-The event is compared with a bulk signal to as many instances. Both are sent while no worker runs.
+The event is compared with a bulk signal to as many instances. Both are sent while no worker runs. The instances are
+real, but this script opens their waits through the workers' protocol, which is faster than running their functions.
 """
 
 from __future__ import annotations
@@ -10,24 +11,20 @@ from __future__ import annotations
 import argparse
 import asyncio
 import contextlib
+import functools
+import json
 import statistics
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from typing import Any
 
 import clusterd
 from clusterd.testing import Node
 
 RECEIVERS = 10_000
 RUNS = 200
-
-
-async def listen(ctx: clusterd.Context, key: int) -> None:
-    await ctx.event("tick", key=key)
-
-
-async def receive(ctx: clusterd.Context) -> None:
-    await ctx.signal("tick")
+LIMITS: list[dict[str, Any]] = [{"concurrency": 2}, {"rate": "1000000/s"}]  # This rate lets the whole backlog begin.
 
 
 async def sync(ctx: clusterd.Context, tenant: str) -> None:
@@ -35,11 +32,9 @@ async def sync(ctx: clusterd.Context, tenant: str) -> None:
 
 
 @contextlib.contextmanager
-def serving(client: clusterd.Client) -> Iterator[None]:
-    worker = clusterd.Worker(client, cache=0)
-    worker.workflow(listen)
-    worker.workflow(receive)
-    worker.workflow(limit_by="tenant", concurrency=2)(sync)
+def serving(client: clusterd.Client, limits: dict[str, Any]) -> Iterator[None]:
+    worker = clusterd.Worker(client)
+    worker.workflow(limit_by="tenant", **limits)(sync)
     worker.register()
     with ThreadPoolExecutor() as pool:
         pool.submit(asyncio.run, worker.serve())
@@ -55,41 +50,62 @@ def milliseconds(action: Callable[[], object]) -> float:
     return (time.monotonic() - began) * 1000
 
 
-def measure_event(client: clusterd.Client, waiting: int) -> None:
-    groups = waiting // RECEIVERS
-    with serving(client):
-        client.start_many(listen, ({"key": n % groups} for n in range(groups * RECEIVERS)))
-        client.start_many(receive, [{}] * RECEIVERS)
-        while client.sql("SELECT count(*) AS n FROM pi_call")[0]["n"] < (groups + 1) * RECEIVERS:
-            time.sleep(1)
+def open_waits(client: clusterd.Client, workflow: str, signal: str, key: int | None) -> None:
+    """Starts RECEIVERS instances, and answers the first activation of each with a wait, as a function would."""
+    client.start_many(workflow, [{}] * RECEIVERS)
+    answer = {"token": "", "commands": [{"op": "signal", "ref": 1, "name": signal, "key": key}]}
+    poll = {"worker": "bench", "processes": [{"name": workflow, "workflow": True}], "concurrency": 1}
+    unanswered: set[str] = set()
+    left = RECEIVERS
+    while left:
+        results = [{"call": call, "output": answer} for call in unanswered]
+        body = json.dumps({**poll, "wait": "0ms" if left == len(results) else "1s", "results": results}).encode()
+        response = client.transport.request("POST", "/v1/workers/poll", body)
+        left -= len(unanswered.intersection(response["taken"]))
+        unanswered = unanswered.union(call["call"] for call in response["calls"]).difference(response["taken"])
+
+
+def measure_event(client: clusterd.Client, options: argparse.Namespace) -> None:
+    declaration = {"workflows": [{"name": "Listen"}, {"name": "Receive"}]}
+    client.transport.write("POST", "/v1/declarations", json.dumps(declaration).encode())
+    began = time.monotonic()
+    open_waits(client, "Receive", "tick", None)
+    for key in range(options.waiting // RECEIVERS):
+        open_waits(client, "Listen", "clusterd:event:tick", key)
+        if time.monotonic() - began > options.seconds:
+            break
+    print(f"{(key + 1) * RECEIVERS} instances wait for an event after {time.monotonic() - began:.0f} s")
     counts: list[int] = []
     event = milliseconds(lambda: counts.append(client.emit("tick", key=0).woken))
     tick = clusterd.Signal("tick")
     signals = milliseconds(lambda: counts.append(len(client.bulk("signal", workflow="Receive", signal=tick).done)))
     assert counts == [RECEIVERS] * 2, counts
-    print(f"{RECEIVERS} of {groups * RECEIVERS} waits: an event takes {event:.0f} ms, and signals {signals:.0f} ms")
+    print(f"to reach {RECEIVERS} of them, an event takes {event:.0f} ms, and a bulk signal {signals:.0f} ms")
 
 
-def measure_tenant(client: clusterd.Client, backlog: int) -> None:
+def measure_tenant(client: clusterd.Client, options: argparse.Namespace, **limits: Any) -> None:
     def median() -> float:
         return statistics.median(milliseconds(lambda: client.run(sync, "small")) for _ in range(RUNS))
 
-    with serving(client):
+    with serving(client, limits):
         alone = median()
-        client.start_many(sync, [{"tenant": "large"}] * backlog)
+        client.start_many(sync, [{"tenant": "large"}] * options.backlog)
         beside = median()
-    print(f"a small tenant's run takes {alone:.1f} ms alone, and {beside:.1f} ms beside a backlog of {backlog}")
+    print(f"with {limits}, a small tenant's run takes {alone:.1f} ms alone, and {beside:.1f} ms beside a backlog of "
+          f"{options.backlog}")
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build")
-    parser.add_argument("--waiting", type=int, default=1_000_000)
-    parser.add_argument("--backlog", type=int, default=100_000)
+    parser.add_argument("--waiting", type=int, default=1_000_000, help="0 omits this measurement")
+    parser.add_argument("--seconds", type=int, default=360, help="the longest time for opening the waits")
+    parser.add_argument("--backlog", type=int, default=100_000, help="0 omits this measurement")
     options = parser.parse_args()
-    for measure, size in (measure_tenant, options.backlog), (measure_event, options.waiting):
+    tenants = [functools.partial(measure_tenant, **limits) for limits in LIMITS] if options.backlog else []
+    for measure in [*tenants, *([measure_event] if options.waiting >= RECEIVERS else [])]:
         with Node(program=f"{options.build}/src/daemon/clusterd") as node:
-            measure(node.client, size)
+            measure(node.client, options)
 
 
 if __name__ == "__main__":

@@ -411,10 +411,39 @@ class Context:
         Returns:
             An operation that gives the value. It raises TimeoutError after `timeout`.
         """
-        shown = None if type is Any else describe_hint(type)[:256]
-        accepts = None if type is Any or self._execution.is_cluster_old else signal_type(type)
-        members = {"key": to_json(key), "timeout_ms": optional_ms(timeout), "value_type": shown, "accepts": accepts}
+        members = {"key": to_json(key), "timeout_ms": optional_ms(timeout), **self._type_members(type)}
         return self._issue("signal", name, type, **members)
+
+    def _type_members(self, hint: Any) -> dict[str, Any]:
+        shown = None if hint is Any else describe_hint(hint)[:256]
+        accepts = None if hint is Any or self._execution.is_cluster_old else signal_type(hint)
+        return {"value_type": shown, "accepts": accepts}
+
+    @overload
+    def signals(
+        self, name: str, type: Type[T], *, max: int, within: Seconds | None = ..., key: Any = ...
+    ) -> Pending[list[T]]:
+        ...
+
+    @overload
+    def signals(
+        self, name: str, type: object = ..., *, max: int, within: Seconds | None = ..., key: Any = ...
+    ) -> Pending[list[Any]]:
+        ...
+
+    def signals(self, name: str, type: Any = Any, *, max: int, within: Seconds | None = None, key: Any = None) -> Any:
+        """Takes a batch of signals in one operation. The other arguments are as for `signal`.
+
+        Args:
+            max: The batch is full with this many signals, from 1 to 1,000, or with 1 MiB.
+            within: After this time, take the signals that are there. Default: wait for a full batch.
+
+        Returns:
+            An operation that gives the values, oldest first. The list may be empty. A value that does not fit `type`
+            is left out, and is reported as unhandled.
+        """
+        members = {"key": to_json(key), "timeout_ms": optional_ms(within), **self._type_members(type)}
+        return self._issue("signal", name, type, batch_max=max or 0, **members)
 
     @overload
     def event(self, name: str, type: Type[T], *, key: Any = ..., timeout: Seconds | None = ...) -> Pending[T]:
@@ -425,9 +454,10 @@ class Context:
         ...
 
     def event(self, name: str, type: Any = Any, *, key: Any = None, timeout: Seconds | None = None) -> Any:
-        """Waits for the next event with this name and key. Unlike a signal, an earlier one does not count.
+        """Waits for the next event with this name and key. From its first such wait on, the instance keeps them.
 
         The arguments are as for `signal`. A value that does not fit `type` is reported, and the wait goes on.
+        The operation raises StepError if the instance had no room to keep an earlier event.
         """
         members = {"key": to_json(key), "timeout_ms": optional_ms(timeout)}
         return self._issue("signal", SIGNAL_PREFIX + checked_event(name), type, **members)

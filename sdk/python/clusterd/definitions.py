@@ -107,7 +107,7 @@ class Definition:
         if (limit_by := self.settings.get("limit_by")) is not None:
             if not self.settings.keys() & {"concurrency", "rate"}:
                 raise TypeError(f"limit_by of {name} needs `rate` or `concurrency`")
-            if not self.is_open and limit_by not in self.signature.parameters:
+            if not self.is_open and limit_by.partition(".")[0] not in self.signature.parameters:
                 raise TypeError(f"limit_by of {name} must be the name of one of its parameters, but is {limit_by!r}")
         # The number of arguments that fit without a check, which takes long.
         self._positional = len(found) if all(each.kind is Parameter.POSITIONAL_OR_KEYWORD for each in found) else None

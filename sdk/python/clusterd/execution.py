@@ -16,28 +16,27 @@ import hashlib
 import weakref
 from typing import Any, Callable, Iterator, Mapping, NamedTuple, Sequence
 
-from . import asyncio_private, closing, decoding, failures
+from . import asyncio_private, closing, decoding, failures, receiving
 from .asyncio_private import running_loop
 from .calls import running_call
 from .cancellation import Cancellation
 from .closing import EFFECTS, Closing
-from .comparison import Comparison, dropped_member
+from .comparison import Comparison
 from .context import Context
 from .definitions import Definition
-from .errors import Blocked, NondeterminismError, describe, storable
+from .errors import Blocked, NondeterminismError, describe
 from .json_text import PlainText, encode, encode_value, parse_json
 from .logs import Log, current_log
 from .loop import Loop, handled_error, handling, nondeterminism, note_handling
 from .middleware import around_workflow
 from .mismatches import CLIENT_WRITE, calling_line, label, waiting_line
 from .operations import Operation, Wait, encode_command
-from .requests import Request
 from .retrying import Aftermath
 from .sending import Packed, pack, pack_result
 from .settings import InitialDecimals
 from .streams import Written
 from .transport import milliseconds
-from .values import NONE, is_json_type
+from .values import NONE
 from .watchdog import Interrupted, Watch
 
 Entry = Mapping[str, Any]
@@ -426,48 +425,7 @@ class Execution:
         self.commands.append(Command("cancel", ref, self.seq, encode({"op": "cancel", "ref": ref})))
 
     def _resolve(self, operation: Operation[Any], outcome: Entry) -> None:
-        error: BaseException
-        if outcome["type"] == "result":
-            if not (name := operation.name or outcome.get("name")):  # This code may wait for more names.
-                return self._wait_again(operation)
-            if "traceparent" in outcome and not self.replaying:
-                for listener in self.on_traced_message:
-                    listener(name, outcome["traceparent"])
-            refusal = self.first_deliveries.get(self.source, {}).get("refused")
-            try:
-                if refusal is not None:  # A looser type must not take what the function has done without.
-                    raise TypeError(refusal)
-                value, data = decoding.result_of(self, operation, outcome), outcome.get("value")
-                if isinstance(operation, Wait):
-                    is_loose = not outcome.get("types") and not is_json_type(operation.hint)
-                    if is_loose and (lost := dropped_member(data, value)):
-                        self.warn(f"the signal {name}{lost} is not a field of its type, and was dropped")
-                    self.taken[operation.ref], operation.observed = operation, operation.listeners > 0
-                    operation.request = outcome.get("request")
-                    operation.is_flag = data is None and not operation.replies
-                    value = Request(self, outcome, value, name) if operation.replies else value
-                operation.set_result(value)
-                return
-            except Blocked:
-                raise
-            except Exception as mistake:
-                # Only a release that records each refusal has given the cluster the type of a wait.
-                was_accepted = "accepts" in operation.recorded and self.seq <= self.after
-                is_final = self.is_strict or was_accepted or outcome.get("strict")
-                if operation.op != "signal" or (refusal is None and is_final):
-                    raise Blocked("error", f"cannot convert the result of {operation.name}: {mistake}") from mistake
-                mark = "refused a request: " if "request" in outcome else "ignored a signal: "
-                self.write(f"{mark}{mistake}")
-                if refusal is None and self.may_record_delivery():
-                    self.record_delivery({"filled": [], "refused": storable(str(mistake), 1000)})
-                elif refusal is None and self.seq <= self.after:
-                    self.misfit = f"the replay {mark}{mistake}"
-                    decoding.note(self, self.misfit)
-                self.reply(outcome.get("request"), {"error": describe(mistake)["error"], "type": "TypeError"})
-                may_report = bool(operation.name) or not self.is_cluster_old
-                self._wait_again(operation, may_report and "request" not in outcome)
-                return
-        else:
+        if outcome["type"] != "result":
             failure = outcome["error"]
             error = failures.operation_error(operation, failure, self.definition.scope)
             if failure["cause"] == "timeout":
@@ -475,13 +433,23 @@ class Execution:
             self.loop.note_failure(operation)
             self.aftermath = self.aftermath or Aftermath()
             self.aftermath.note_failure(error, operation, self.seq)
-        operation.set_exception(error)
+            operation.set_exception(error)
+        elif isinstance(operation, Wait):
+            receiving.resolve(self, operation, outcome)
+        else:
+            try:
+                value = decoding.result_of(self, operation, outcome)
+            except Blocked:
+                raise
+            except Exception as mistake:
+                raise Blocked("error", f"cannot convert the result of {operation.name}: {mistake}") from mistake
+            operation.set_result(value)
 
     def _note_interrupted(self, operation: Operation[Any]) -> None:
         if operation.op in ("run", "call") and operation.name not in self.interrupted:
             self.interrupted.append(operation.name)
 
-    def _wait_again(self, wait: Operation[Any], reports_drop: bool = False) -> None:
+    def wait_again(self, wait: Operation[Any], reports_drop: bool = False) -> None:
         """Continues a wait for a signal as a new operation, for the rest of its time."""
         members = dict(wait.members)
         if reports_drop:
@@ -562,6 +530,8 @@ class Execution:
             self.commands.append(Command(op, ref, self.seq, b'{"ref":%d,%b%b' % (ref, drawn, text[1:])))
         elif (operation.recorded["op"], operation.recorded["name"]) != (op, name):
             self._differ(operation.recorded, f"issued {label({'op': op, 'name': name})}")
+        elif op == "signal" and ("batch_max" in operation.recorded) != ("batch_max" in operation.members):
+            self._differ(operation.recorded, f"issued {label({**operation.members, 'op': op, 'name': name})}")
         elif self.comparison and (difference := self.comparison.difference(operation.recorded, text, draws)):
             self._differ(operation.recorded, difference)
         self.next_ref += 1

@@ -24,7 +24,8 @@ def calling_line() -> str:
 
 
 def label(operation: Mapping[str, Any]) -> str:
-    return str(operation["op"]) + ("" if operation["name"] == operation["op"] else f" \"{operation['name']}\"")
+    op = "signals" if "batch_max" in operation else str(operation["op"])
+    return op + ("" if operation["name"] == operation["op"] else f" \"{operation['name']}\"")
 
 
 def waiting_line(task: asyncio.Task[Any] | None) -> str:

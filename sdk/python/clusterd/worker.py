@@ -173,7 +173,7 @@ class Worker:
             pinned: In a worker job, not even a retry or `workflow move` takes an instance off its build.
             move: Whether the instances of older builds move to this one if it can replay them. It overrides the job's
                 setting. With "automatic", this code must understand the results that the older code recorded.
-            limit_by: The name of a parameter. The next five options then apply to each of its values.
+            limit_by: A parameter, or a member such as "value.tenant". The next five options apply to each value.
             concurrency: The most instances that may run at a time. Those with a higher priority begin first.
             rate: The most instances that may begin in a period, such as "10/m".
             debounce: Begin when no start has come for this long, with the arguments of the last one.
@@ -223,7 +223,7 @@ class Worker:
             jitter: Wait a random time between 0 and that delay.
             concurrency: The most attempts that may run at a time in the whole cluster.
             rate: The most attempts that may start in a period in the whole cluster, such as "10/s".
-            limit_by: The name of a parameter. `concurrency` and `rate` then apply to each of its values.
+            limit_by: A parameter, or a member such as "value.tenant". `concurrency` and `rate` apply to each value.
 
         Raises:
             TypeError: The function has parameters without names.
@@ -299,6 +299,8 @@ class Worker:
             body["move"] = {name: how for name, each in self.definitions.items() if (how := each.settings.get("move"))}
             declared = [each for each in self.definitions.values() if each.kind != "process"]
             body["results"] = {each.name: digest(each.result) for each in declared}
+        elif program := os.environ.get("CLUSTERD_DECLARE_AS"):
+            body["program"] = program
         elif not any(body.values()):
             return []
         if os.environ.get("CLUSTERD_DECLARE_NEWEST") == "1":

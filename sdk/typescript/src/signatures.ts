@@ -70,7 +70,7 @@ export const SIGNATURES = {
   ctx: {
     run: 3, call: 2, start: 3, link: 2, send: 4, ask: 4, wait: 1, sleep: 1, sleepUntil: 1, signal: 2, request: 2,
     race: 1, shield: 1, now: 0, random: 0, uuid: 0, publish: 2, label: 2, stream: 1, log: Infinity, changed: 1,
-    restart: 1, event: 2, emit: 3,
+    restart: 1, signals: 2, event: 2, emit: 3,
   },
   operation: { cancel: 0 },
   child: { cancel: 0, stop: 0, id: 0, signal: [3, "key"], ask: 3 },

@@ -92,6 +92,8 @@ export interface Functions {
   readonly settings: Map<string, StepOptions>;
   /** The steps that are tasks, with the rest of their declarations. */
   readonly tasks: Map<string, object>;
+  /** The events that start each workflow and task. */
+  readonly events: Map<string, string[]>;
   readonly middleware: readonly Middleware[];
 }
 
@@ -104,7 +106,7 @@ function checkLimitBy(name: string, { limitBy, concurrency, rate, parameters }: 
   if ((ofType("limitBy", limitBy, "string") ?? undefined) === undefined) return;
   if ((concurrency ?? rate ?? undefined) === undefined)
     throw new TypeError(`the option limitBy of ${name} needs rate or concurrency`);
-  if (parameters && !parameters.some((one) => one.name === limitBy))
+  if (parameters && !parameters.some((one) => [limitBy, limitBy!.split(".")[0]].includes(one.name)))
     throw new TypeError(`the option limitBy of ${name} must be the name of one of its parameters, but is "${limitBy}"`);
 }
 
@@ -176,7 +178,7 @@ export class Worker {
     checkCall("new", "Worker", arguments);
     middleware = checkMiddleware(middleware);
     if (middleware.some((one) => one.failed)) middleware = [(this.#reporter = new Reporter(middleware)), ...middleware];
-    this.functions = { handlers: new Map(), workflows: new Map(), settings: new Map(), tasks: new Map(), middleware };
+    this.functions = { handlers: new Map(), workflows: new Map(), settings: new Map(), tasks: new Map(), events: new Map(), middleware };
     this.#client = client;
     this.#concurrency = concurrency;
     this.#cache = cache;
@@ -259,6 +261,7 @@ export class Worker {
     };
     this.step(name, body, settings as StepSettings);
     this.functions.tasks.set(name, declared);
+    if (on) this.functions.events.set(name, [on].flat());
     return { kind: "task", name };
   }
 
@@ -294,6 +297,7 @@ export class Worker {
     this.#offer({ name, workflow: true }, body);
     this.functions.workflows.set(name, { body, schema: options.schema, middleware: this.functions.middleware });
     this.#declarations.push({ name, parameters: options.parameters, result: options.result, schedule, ...rules });
+    if (options.on) this.functions.events.set(name, [options.on].flat());
     if (options.pinned) this.#pinned.push(name);
     if (move) this.#moves.set(name, move);
     return { kind: "workflow", name };
@@ -333,7 +337,8 @@ export class Worker {
       (task ? tasks : steps).push({ ...step, ...task });
     }
     const workflows = this.#declarations.map((each) => ({ ...each }));
-    if (steps.length + workflows.length + tasks.length === 0 && !isBuild()) return [];
+    const program = (!isBuild() && process.env.CLUSTERD_DECLARE_AS) || undefined;
+    if (steps.length + workflows.length + tasks.length === 0 && !isBuild() && !program) return [];
     const pinned = isBuild() ? this.#pinned : undefined;
     const move = isBuild() ? Object.fromEntries(this.#moves) : undefined;
     const newest = process.env.CLUSTERD_DECLARE_NEWEST === "1" ? { newest: true } : {};
@@ -343,7 +348,7 @@ export class Worker {
     const request = {
       method: "POST",
       path: "/v1/declarations",
-      body: encode({ steps, workflows, tasks, pinned, move, ...newest }),
+      body: encode({ steps, workflows, tasks, pinned, move, program, ...newest }),
     };
     type Response = { processes: Definition[]; diagnostics?: { message: string }[] };
     const { processes, diagnostics = [] } = await transport.retry(async (node) => {

@@ -1,4 +1,5 @@
-/* Part of migration 13: the indexes that find the recent starts of a declared queue, and the open waits for an event. */
+/* Part of migration 13: the indexes that find the recent starts of a declared queue and the open waits for an event, the
+ * tables of tables/event_waits.h, and the size of a batch of signals. */
 #ifndef CLUSTERD_CATALOG_SCHEMA13_START_RULES_H
 #define CLUSTERD_CATALOG_SCHEMA13_START_RULES_H
 
@@ -7,7 +8,16 @@
 /* clang-format off */
 #define SCHEMA_13_START_RULES \
 	"CREATE INDEX rate_value_window_queue ON rate_value_window (process, value, time_ms) WHERE " SQL_IS_RATE_OF_QUEUE ";" \
-	"CREATE INDEX pi_call_event ON pi_call (process, args, instance) WHERE " SQL_IS_EVENT_WAIT ";"
+	"CREATE INDEX pi_call_event ON pi_call (process, args, instance) WHERE " SQL_IS_EVENT_WAIT ";" \
+	"CREATE TABLE event_listener (" \
+	"  instance INTEGER NOT NULL, name TEXT NOT NULL, key TEXT NOT NULL, prefix TEXT NOT NULL," \
+	"  wait_seq INTEGER NOT NULL, PRIMARY KEY (instance, name, key)" \
+	") STRICT, WITHOUT ROWID;" \
+	"CREATE INDEX event_listener_event ON event_listener (name, key, prefix, wait_seq);" \
+	"CREATE TABLE event_subscriber (" \
+	"  process TEXT PRIMARY KEY, program TEXT NOT NULL, program_run TEXT NOT NULL, dropped INTEGER NOT NULL" \
+	") STRICT, WITHOUT ROWID;" \
+	"ALTER TABLE pi_call ADD COLUMN batch_max INTEGER;"
 /* clang-format on */
 
 #endif

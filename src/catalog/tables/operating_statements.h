@@ -9,6 +9,13 @@
 #define SQL_HAS_GIVEN_UP "state IN ('failed', 'cancelled', 'stuck')"
 
 /* clang-format off */
+/* The listeners of an event that have no open wait for it. The instance that has waited most recently comes first. */
+#define IDLE_LISTENERS \
+	"SELECT instance FROM event_listener AS l INDEXED BY event_listener_event" \
+	" WHERE name = ?1 AND key = ?2 AND prefix = ?3 AND wait_seq > 0 AND NOT EXISTS (SELECT 1 FROM pi_call" \
+	" INDEXED BY pi_call_event WHERE process = ?1 AND args = ?2 AND instance = l.instance AND " SQL_IS_EVENT_WAIT ")" \
+	" ORDER BY wait_seq DESC, instance DESC"
+
 #define OPERATING_STATEMENTS(X) \
 	X(STATEMENT_LABEL_PUT, "INSERT INTO instance_label (instance, name, value) VALUES (?1, ?2, ?3)" \
 	  " ON CONFLICT (instance, name) DO UPDATE SET value = ?3 WHERE value <> ?3") \
@@ -73,6 +80,22 @@
 	X(STATEMENT_EVENT_WAITS, "SELECT c.instance FROM (SELECT instance FROM pi_call INDEXED BY pi_call_event" \
 	  " WHERE process = ?1 AND args = ?2 AND " SQL_IS_EVENT_WAIT ") AS c CROSS JOIN pi_instance AS i ON i.id = c.instance" \
 	  " WHERE substr(i.process, 1, instr(i.process, '~')) = ?3 ORDER BY c.instance LIMIT ?4") \
+	X(STATEMENT_LISTENER_PUT, "INSERT OR REPLACE INTO event_listener VALUES (?1, ?2, ?3, ?4, ?5)") \
+	X(STATEMENT_LISTENER_MISSED, "SELECT 1 FROM event_listener WHERE instance = ?1 AND name = ?2 AND key = ?3" \
+	  " AND wait_seq = 0") \
+	X(STATEMENT_LISTENERS_IDLE, IDLE_LISTENERS " LIMIT ?4") \
+	X(STATEMENT_LISTENERS_MISS, "UPDATE event_listener SET wait_seq = 0 WHERE name = ?1 AND key = ?2" \
+	  " AND instance IN (" IDLE_LISTENERS " LIMIT -1 OFFSET ?4)") \
+	X(STATEMENT_LISTENERS_RESTORE, "INSERT OR IGNORE INTO event_listener SELECT instance, process, args, ?3, ?4" \
+	  " FROM pi_call WHERE instance = ?1 AND ref >= ?2 AND kind = 'signal' AND args <> ?5 AND " SQL_IS_EVENT("process")) \
+	X(STATEMENT_LISTENERS_DELETE, "DELETE FROM event_listener WHERE instance = ?1") \
+	X(STATEMENT_KEPT_EVENTS_DELETE, "DELETE FROM signal WHERE instance = ?1 AND " SQL_IS_EVENT("name")) \
+	X(STATEMENT_SUBSCRIBER_PUT, "INSERT OR REPLACE INTO event_subscriber VALUES (?1, ?2, ?3, 0)") \
+	X(STATEMENT_SUBSCRIBERS_DROP, "UPDATE event_subscriber SET dropped = 1 WHERE program = ?1" \
+	  " AND (program_run <> ?2 OR ?2 = '')") \
+	X(STATEMENT_SUBSCRIBER_DROPPED, "SELECT 1 FROM event_subscriber WHERE process = ?1 AND dropped") \
+	X(STATEMENT_SIGNAL_BATCH, "SELECT seq, length(CAST(value AS BLOB)) FROM signal" \
+	  " WHERE instance = ?1 AND name = ?2 AND key = ?3 ORDER BY seq") \
 	X(STATEMENT_ACTIVITY_ADD, "INSERT INTO workflow_activity VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)" \
 	  " ON CONFLICT (minute_ms, process) DO UPDATE SET started = started + ?3, retried = retried + ?4," \
 	  " completed = completed + ?5, failed = failed + ?6, cancelled = cancelled + ?7, total_ms = total_ms + ?8," \

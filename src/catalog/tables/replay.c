@@ -125,6 +125,25 @@ int catalog_signals_exceed(struct catalog *catalog, uint64_t instance, struct sl
 	return result;
 }
 
+int catalog_signal_batch(struct catalog *catalog, uint64_t instance, struct slice name, struct slice key,
+                         uint32_t count, uint64_t bytes, uint64_t *ret_seq)
+{
+	sqlite3_stmt *statement;
+	uint64_t total = 0;
+	int result = STATEMENT_BIND(catalog, STATEMENT_SIGNAL_BATCH, &statement, sql_number(instance), sql_name(name),
+	                            sql_name(key));
+	if (result != 0)
+		return result;
+	*ret_seq = 0;
+	while (*ret_seq == 0 && (result = statement_row(catalog, statement)) == 1) {
+		total += column_number(statement, 1);
+		if (--count == 0 || total >= bytes)
+			*ret_seq = column_number(statement, 0);
+	}
+	statement_end(statement);
+	return result < 0 ? result : 0;
+}
+
 int catalog_signal_peek(struct catalog *catalog, uint64_t instance, struct slice name, struct slice key,
                         uint64_t *ret_seq)
 {

@@ -31,5 +31,8 @@ int catalog_signals_exceed(struct catalog *catalog, uint64_t instance, struct sl
 /* The seq of the signal that catalog_signal_pop would take; 0 if none is queued. */
 int catalog_signal_peek(struct catalog *catalog, uint64_t instance, struct slice name, struct slice key,
                         uint64_t *ret_seq);
+/* Reads the position of the signal with which the queued ones reach `count` or `bytes`, or 0 if they reach neither. */
+int catalog_signal_batch(struct catalog *catalog, uint64_t instance, struct slice name, struct slice key,
+                         uint32_t count, uint64_t bytes, uint64_t *ret_seq);
 
 #endif

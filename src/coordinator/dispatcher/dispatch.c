@@ -441,6 +441,7 @@ static struct work *work_next(struct dispatch *dispatch, msec now, struct place 
 {
 	struct work *work = suspects_next(dispatch, now, ret_place);
 	struct waiting *queue;
+	size_t passed = 0; /* This counts the lanes of the queue that pacing has held back. */
 	while (work == NULL && (queue = heap_top(&dispatch->runnable)) != NULL) {
 		struct lane *lane = heap_top(&queue->lanes);
 		if (queue->priority < dispatch->lowest_priority && queue->process->duty != DUTY_STARTED)
@@ -450,7 +451,11 @@ static struct work *work_next(struct dispatch *dispatch, msec now, struct place 
 		work = lane_next(dispatch, lane, now, ret_place);
 		if (work != NULL && *ret_place == NULL && suspect_set_aside(dispatch, work)) {
 			work = suspects_next(dispatch, now, ret_place);
+		} else if (work == NULL && ++passed < queue->lanes.size &&
+		           pacing_holds(dispatch, (struct work *)fair_queue_first(&lane->works), now)) {
+			lane_pass_turn(dispatch, lane);
 		} else if (work == NULL || *ret_place == NULL) {
+			passed = 0;
 			dispatch_queue_enter(dispatch, queue, QUEUE_BLOCKED);
 			work = NULL;
 		}

@@ -74,6 +74,8 @@ struct dispatch_source {
 	void (*left)(void *context, void *ticket, bool served); /* a call with a ticket no longer waits */
 	void (*released)(void *context, uint64_t value);        /* optional: an attempt no longer counts against a limit */
 	bool (*has_deferred)(const void *ticket);               /* the caller holds back calls behind this one */
+	/* Calls without limits take turns by this value, as others do by that of `limit_by`. It is optional. */
+	uint64_t (*tenant)(void *context, uint64_t instance, uint32_t ref);
 };
 void dispatch_set_source(struct dispatch *dispatch, struct dispatch_source source);
 /* Asks the source again, after a registration. Changed limits apply to all waiting and running calls. */

@@ -165,6 +165,10 @@ void lane_add(struct dispatch *dispatch, struct work *work);
 void lane_remove(struct dispatch *dispatch, struct work *work, bool served);
 /* Returns false, and takes the lane out of its queue, if its limits allow no attempt now. */
 bool lane_admits(struct dispatch *dispatch, struct lane *lane, msec now);
+/* Moves a lane behind the others of its priority, as if it had been served. */
+void lane_pass_turn(struct dispatch *dispatch, struct lane *lane);
+/* If the lane has the activations of one tenant, returns that tenant's lane in `runs` or NULL, and else the first lane. */
+const struct lane *lane_of_runs(const struct lane *activations, const struct waiting *runs);
 void lanes_wake(struct dispatch *dispatch, msec now); /* those whose wait ends by then */
 /* Counts a call that begins to run: against `concurrency`, and with share_note_start against `rate`. */
 void share_take(struct dispatch *dispatch, struct work *work);

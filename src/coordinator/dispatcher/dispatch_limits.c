@@ -105,6 +105,8 @@ static struct bucket *bucket_of_call(struct dispatch *dispatch, struct limits *l
 	if (limits->process->duty != DUTY_CALL && source->run_limits != NULL &&
 	    source->run_limits(source->context, instance, ref, &run))
 		return bucket_of_run(dispatch, limits->process, &run);
+	if (source->tenant != NULL && (limits->process->duty != DUTY_CALL || !settings_have_limits(settings)))
+		return bucket_of(limits, source->tenant(source->context, instance, ref));
 	if (settings->limit_by.size == 0 || source->arguments == NULL)
 		return bucket_of(limits, 0);
 	return bucket_of(limits, limit_value(settings, source->arguments(source->context, instance, ref)));
@@ -247,6 +249,23 @@ bool lane_admits(struct dispatch *dispatch, struct lane *lane, msec now)
 	heap_insert(&dispatch->throttled, lane);
 	dispatch_queue_enter(dispatch, lane->queue, QUEUE_RUNNABLE);
 	return false;
+}
+
+void lane_pass_turn(struct dispatch *dispatch, struct lane *lane)
+{
+	lane_detach(dispatch, lane);
+	lane->turn = ++dispatch->turns;
+	lane_offer(dispatch, lane);
+}
+
+const struct lane *lane_of_runs(const struct lane *activations, const struct waiting *runs)
+{
+	if (activations->bucket->value == 0)
+		return heap_top(&runs->lanes);
+	const struct lane *lane = LIST_FIRST(&activations->bucket->lanes);
+	while (lane != NULL && lane->queue != runs)
+		lane = LIST_NEXT(lane, link);
+	return lane;
 }
 
 void lanes_wake(struct dispatch *dispatch, msec now)
@@ -426,7 +445,7 @@ void limits_attach(struct dispatch *dispatch, struct waiting *queue)
 	queue->lanes = (struct heap){.before = lane_before, .moved = lane_moved};
 }
 
-/* `limit_by` has changed, so every call may belong to another bucket. */
+/* `limit_by` has changed, or limits have come or gone, so every call may belong to another bucket. */
 static void regroup(struct dispatch *dispatch, struct limits *limits)
 {
 	for (struct dispatch_share *share = LIST_FIRST(&limits->shares); share != NULL;
@@ -451,7 +470,8 @@ bool dispatch_review_limits(struct dispatch *dispatch)
 		const struct definition *before = limits->process;
 		limits->process = current_limits(dispatch, before);
 		changed |= limits->process != before;
-		if (!slice_equal(limits->process->settings.limit_by, before->settings.limit_by))
+		if (!slice_equal(limits->process->settings.limit_by, before->settings.limit_by) ||
+		    settings_have_limits(&limits->process->settings) != settings_have_limits(&before->settings))
 			regroup(dispatch, limits);
 	}
 	if (changed)

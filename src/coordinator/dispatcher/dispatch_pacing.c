@@ -3,7 +3,8 @@
  * Activations need no credit, so in a burst every instance would begin at once and then wait for a slot. The workers'
  * caches would overflow, and each function would be replayed for its run and again for the run's outcome. New instances
  * therefore wait while many others of their workflow wait for a slot. If those wait for long, the steps are slow, replays
- * cost little beside them, and new instances begin so that they can set their timers and take their signals.
+ * cost little beside them, and new instances begin so that they can set their timers and take their signals. If the
+ * workflow has `limit_by`, only the instances with the same value count.
  *
  * A worker starts a function's runs by itself if it has a free slot, which saves two round trips. It is told not to while
  * calls of a higher priority wait for its slots, or calls of the same priority have waited for long. */
@@ -30,7 +31,7 @@ bool pacing_holds(struct dispatch *dispatch, const struct work *work, msec now)
 		return false;
 	const struct definition *run = work->queue->process - DUTY_ACTIVATION + DUTY_RUN;
 	const struct waiting *runs = dispatch_queue_find(dispatch, run, work->queue->group);
-	const struct lane *lane = runs != NULL ? heap_top(&runs->lanes) : NULL;
+	const struct lane *lane = runs != NULL ? lane_of_runs(work->lane, runs) : NULL;
 	if (lane == NULL || lane->priority < work->options.priority || !is_long(dispatch, lane))
 		return false;
 	msec until = ((const struct work *)fair_queue_first(&lane->works))->since + BACKLOG_AGE_MS;

@@ -3,6 +3,7 @@
 #include "base/arena.h"
 #include "base/json.h"
 #include "base/memory.h"
+#include "coordinator/state/instances/emitting.h"
 #include "coordinator/state/instances/queues.h"
 #include "coordinator/state/instances/reuse.h"
 #include "coordinator/state/jobs/job_files.h"
@@ -179,6 +180,8 @@ int apply_register(struct machine *machine, const Log__Entry *command, struct an
 	int code = register_unit(machine, command, &registration, &diagnostics, ret_answer);
 	if (code == 0 && ret_answer->code == 0) {
 		code = declared_schedules_follow(machine, &registration, &diagnostics);
+		if (code == 0)
+			code = subscribers_follow(machine, command, &registration);
 		declarations_warn(machine, &registration, &diagnostics);
 		buffer_clear(&machine->scratch);
 		registration_print(&registration, buffer_slice(&diagnostics), &machine->scratch);

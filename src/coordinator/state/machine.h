@@ -79,6 +79,7 @@ struct call {
 	uint32_t lost;                    /* attempts that ended without an outcome; they do not count as retries */
 	uint32_t earlier;                 /* nor do those that were made before the instance was last retried */
 	uint32_t crashes;                 /* its latest attempts, as far as they were lost with their workers */
+	uint32_t batch_max;               /* A wait for a batch takes at most this many signals. Other calls have 0. */
 	uint64_t attempt;
 	struct text *node;                /* where it runs */
 	uint32_t step;

@@ -1,6 +1,7 @@
 /* The requests that are open to the scoped roles. Any other type is refused, including a new one. */
 #include "node/api/scope_rules.h"
 
+#include "base/json.h"
 #include "base/arena.h"
 #include "base/utf8.h"
 #include "catalog/tables/backups.h"
@@ -147,6 +148,9 @@ static int check_declaration(const struct credential *credential, struct slice p
 		return 0; /* The leader checks which job owns the names. */
 	int code = declarations_read(&arena, MACHINE_VERSION, json.size != 0 ? json : SLICE(""), &definitions, &count,
 	                             &newest, error);
+	struct slice program; /* It could end the subscriptions of workflows outside the scope. */
+	if (code == 0 && json_member(json_trim(json), SLICE("program"), &program))
+		code = token_scope_deny(credential, "declaring the name of a program", error);
 	for (uint32_t i = 0; i < count && code == 0; i++) {
 		code = token_scope_check_name(credential, name_with_prefix(&arena, prefix, definitions[i].name), error);
 		if (code == 0)

@@ -30,6 +30,12 @@ static bool run_limits_of(void *node, uint64_t instance, uint32_t ref, struct ru
 	return call_run_limits(machine_call(((struct node *)node)->machine, instance, ref), ret_limits);
 }
 
+static uint64_t tenant_of(void *node, uint64_t instance, uint32_t ref)
+{
+	const struct machine *machine = ((struct node *)node)->machine;
+	return call_tenant(machine, machine_call(machine, instance, ref));
+}
+
 void calls_registered(struct node *node)
 {
 	runner_definitions(node);
@@ -79,7 +85,7 @@ void calls_create(struct node *node, const struct node_config *config)
 	dispatch_check_secrets(calls->dispatch, secrets_reach, node);
 	dispatch_set_source(calls->dispatch,
 	                    (struct dispatch_source){limits_of, arguments_of, node, run_limits_of, backlog_call_left,
-	                                             backlog_limit_released, backlog_has_deferred});
+	                                             backlog_limit_released, backlog_has_deferred, tenant_of});
 	backlog_prepare(&calls->backlog, config->call_window);
 	calls->next_timer = MSEC_NEVER;
 	runner_init(node, config->exec_slots, config->pool_calls);

@@ -27,7 +27,8 @@ enum {
 	RETRIES, BACKOFF, BACKOFF_MAX, STARTED, ERROR, TYPE, TRACEBACK, RETRY, TIMED_OUT, SETTLED, COMPENSATED,
 	DETAILS, CAUSED_BY, CLEANUP, INSTANCE_KEY, WORKFLOW, REDELIVER, TRACEPARENT, REQUEST,
 	INTERRUPTIBLE, CONCURRENCY, RATE, LIMIT_BY, LABELS, DEADLINE, DRAWS, NAMES, JITTER, RETRY_AFTER,
-	VALUE_TYPE, KEPT, DROPPED, ACCEPTS, FAILURES, HANDLERS, UNREAD, CAUGHT, TYPES, ARGS_TYPES, OPTIONS, MEMBERS
+	VALUE_TYPE, KEPT, DROPPED, ACCEPTS, FAILURES, HANDLERS, UNREAD, CAUGHT, TYPES, ARGS_TYPES, OPTIONS,
+	BATCH_MAX, MISFIT, MEMBERS
 };
 
 static const char *const member_names[MEMBERS + 1] = {
@@ -37,7 +38,7 @@ static const char *const member_names[MEMBERS + 1] = {
 	"instance_key", "workflow", "redeliver", "traceparent", "request",
 	"interruptible", "concurrency", "rate", "limit_by", "labels", "deadline_ms", "draws", "names",
 	"jitter", "retry_after_ms", "value_type", "kept", "dropped", "accepts", "failures", "handlers", "unread",
-	"caught", "types", "args_types", "options", NULL,
+	"caught", "types", "args_types", "options", "batch_max", "misfit", NULL,
 };
 
 #define HAS(member) (UINT64_C(1) << (member))
@@ -55,7 +56,8 @@ static const struct {
 	              HAS(KEPT)},
 	[CODE_CALL] = {HAS(REF) | HAS(NAME), 0, HAS(ARGS) | HAS(CLEANUP)},
 	[CODE_SLEEP] = {HAS(REF), HAS(MS) | HAS(UNTIL), HAS(NAME)},
-	[CODE_SIGNAL] = {HAS(REF) | HAS(NAME), 0, HAS(KEY) | HAS(TIMEOUT) | HAS(VALUE_TYPE) | HAS(DROPPED) | HAS(ACCEPTS)},
+	[CODE_SIGNAL] = {HAS(REF) | HAS(NAME), 0, HAS(KEY) | HAS(TIMEOUT) | HAS(VALUE_TYPE) | HAS(DROPPED) | HAS(ACCEPTS) |
+	                 HAS(BATCH_MAX)},
 	[CODE_START] = {HAS(REF) | HAS(NAME), 0,
 	                HAS(ARGS) | HAS(KEY) | HAS(QUEUE) | HAS(DELAY) | HAS(PRIORITY) | HAS(DETACHED) | HAS(TRACEPARENT) |
 	                HAS(LABELS) | HAS(DEADLINE) | HAS(OPTIONS)},
@@ -66,7 +68,7 @@ static const struct {
 	[CODE_IDENTIFY] = {HAS(REF) | HAS(CHILD), 0, HAS(NAME)},
 	[CODE_CHANGED] = {HAS(REF) | HAS(NAME), 0, 0},
 	[CODE_CANCEL] = {HAS(REF), 0, 0},
-	[CODE_UNREAD] = {HAS(REF), 0, HAS(DROPPED)},
+	[CODE_UNREAD] = {HAS(REF), 0, HAS(DROPPED) | HAS(MISFIT)},
 	[CODE_REPLY] = {HAS(REQUEST), 0, HAS(VALUE) | HAS(ERROR) | HAS(TYPE) | HAS(DETAILS)},
 	[CODE_PUBLISH] = {HAS(NAME), 0, HAS(VALUE)},
 	[CODE_LABEL] = {HAS(NAME), 0, HAS(VALUE)},
@@ -207,6 +209,7 @@ static int read_numbers(const struct slice *values, struct code_command *command
 		{PRIORITY, -PRIORITY_MAX, PRIORITY_MAX, &priority},
 		{DRAWS, 1, INT64_MAX, &command->draws},
 		{CAUGHT, 1, INT32_MAX, &command->caught},
+		{BATCH_MAX, 1, BATCH_SIGNALS_MAX, &command->batch_max},
 		{SETTLED, 0, INT64_MAX, &settled},
 		{MS, 0, TIME_MAX, &command->ms},
 		{TIMEOUT, 0, TIME_MAX, &command->ms},
@@ -235,10 +238,10 @@ static int read_numbers(const struct slice *values, struct code_command *command
 static int read_flags(const struct slice *values, struct code_command *command, struct error *error)
 {
 	static const int members[] = {DETACHED,  STARTED,       RETRY,  TIMED_OUT, COMPENSATED, CLEANUP,
-	                              REDELIVER, INTERRUPTIBLE, JITTER, KEPT,      DROPPED};
+	                              REDELIVER, INTERRUPTIBLE, JITTER, KEPT,      DROPPED,     MISFIT};
 	bool *const flags[] = {&command->detached,    &command->started, &command->retry,     &command->timed_out,
 	                       &command->compensated, &command->cleanup, &command->redeliver, &command->interruptible,
-	                       &command->jitter,      &command->kept,    &command->dropped};
+	                       &command->jitter,      &command->kept,    &command->dropped,   &command->is_misfit};
 	int code = 0;
 	for (size_t i = 0; i < sizeof members / sizeof members[0] && code == 0; i++)
 		code = member_flag(member_names[members[i]], values[members[i]], flags[i], error);

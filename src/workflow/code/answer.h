@@ -11,6 +11,7 @@
 #define ANSWER_COMMANDS_MAX 2000
 #define ANSWER_SIZE_MAX (12u << 20) /* so that it fits into a log entry together with other results */
 #define WAIT_NAMES_MAX 64
+#define BATCH_SIGNALS_MAX 1000
 #define RETRY_AFTER_MAX ((int64_t)3650 * 86400000)
 #define ANSWER_TOKEN_MAX 64
 #define ERROR_MESSAGE_MAX 4096
@@ -74,7 +75,9 @@ struct code_command {
 	msec ms;             /* of a sleep or a delay, or a signal's timeout; -1: none */
 	msec until_ms;       /* -1: none */
 	uint32_t child;
-	int64_t draws; /* the number of the last random value since the previous operation; 0: none */
+	int64_t batch_max; /* A wait for a batch takes at most this many signals. Other commands have 0. */
+	bool is_misfit;    /* This `unread` reports one signal of a batch that did not fit the wait's type. */
+	int64_t draws;     /* the number of the last random value since the previous operation; 0: none */
 	uint64_t instance;
 	struct slice value_type;   /* of a signal, as text for people; empty: unknown */
 	struct slice accepts;      /* the same as a type in JSON; empty: any */

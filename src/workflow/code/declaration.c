@@ -37,13 +37,16 @@ static int read_rate(struct arena *arena, struct slice json, struct process_sett
 	return expected != NULL ? error_set(error, ERR_INVALID, "rate must be %s", expected) : code;
 }
 
-static int read_limit_by(struct arena *arena, struct slice json, struct definition *definition, struct error *error)
+static int read_limit_by(struct arena *arena, uint64_t version, struct slice json, struct definition *definition,
+                         struct error *error)
 {
 	struct slice *name = &definition->settings.limit_by;
 	int code = member_text(arena, "limit_by", json, name, error);
 	bool known = definition->open || name->data == NULL;
 	for (uint32_t i = 0; i < definition->param_count; i++)
-		known = known || slice_equal(definition->params[i].name, *name);
+		known = known || slice_equal(definition->params[i].name, *name) ||
+		        (version >= FEATURE_START_RULES &&
+		         slice_equal(definition->params[i].name, limit_by_argument(*name)));
 	return code != 0 || known ? code : error_set(error, ERR_INVALID, "limit_by must be the name of a parameter");
 }
 
@@ -78,7 +81,7 @@ static int read_settings(struct arena *arena, uint64_t version, struct slice jso
 	settings->backoff = numbers[BACKOFF];
 	settings->backoff_max = numbers[BACKOFF_MAX];
 	code = read_rate(arena, values[RATE], settings, error);
-	return code != 0 ? code : read_limit_by(arena, values[LIMIT_BY], definition, error);
+	return code != 0 ? code : read_limit_by(arena, version, values[LIMIT_BY], definition, error);
 }
 
 /* "optional" has no value to fill in, so only an offer can use it. */
@@ -298,14 +301,24 @@ static int read_list(struct arena *arena, uint64_t version, struct slice json, e
 int declarations_read(struct arena *arena, uint64_t version, struct slice json, struct definition **ret_definitions,
                       uint32_t *ret_count, bool *ret_newest, struct error *error)
 {
-	const char *const names[] = {"steps", "workflows", ret_newest != NULL ? "tasks" : NULL, "newest", NULL};
-	struct slice lists[LIST_COUNT + 1] = {0};
+	const char *const names[] = {"steps",
+	                             "workflows",
+	                             ret_newest != NULL ? "tasks" : NULL,
+	                             "newest",
+	                             version >= FEATURE_START_RULES ? "program" : NULL,
+	                             NULL};
+	struct slice lists[LIST_COUNT + 2] = {0}, program = {0};
 	size_t total = 0;
 	int code = json_check(json, error);
 	if (code != 0 || (code = members_read(json_trim(json), names, lists, error)) != 0)
 		return code;
 	if (ret_newest != NULL && (code = member_flag("newest", lists[LIST_COUNT], ret_newest, error)) != 0)
 		return code;
+	if ((code = member_text(arena, "program", lists[LIST_COUNT + 1], &program, error)) != 0)
+		return code;
+	if (program.size > NAME_SIZE_MAX || (program.size != 0 && memchr(program.data, '~', program.size) != NULL))
+		return error_set(error, ERR_INVALID, "the name of a program can have at most %d bytes, and no ~",
+		                 NAME_SIZE_MAX);
 	for (size_t i = 0; i < LIST_COUNT; i++) {
 		lists[i] = member_given(lists[i]) ? lists[i] : SLICE("[]");
 		if (json_kind(lists[i]) != JSON_ARRAY)

@@ -42,7 +42,7 @@ static int read_limits(struct arena *arena, struct slice rate, struct slice limi
 		return error_set(error, ERR_INVALID, "rate must be %s", expected);
 	bool known = limits->limit_by.data == NULL || (definition->open && limits->limit_by.size != 0);
 	for (uint32_t i = 0; i < definition->param_count; i++)
-		known = known || slice_equal(definition->params[i].name, limits->limit_by);
+		known = known || slice_equal(definition->params[i].name, limit_by_argument(limits->limit_by));
 	return known ? 0 : error_set(error, ERR_INVALID, "limit_by must be the name of a parameter");
 }
 
@@ -91,7 +91,7 @@ static int read_events(struct arena *arena, struct slice json, const struct defi
 	struct slice limit_by = definition->step != NULL ? definition->settings.limit_by : rules->limits.limit_by;
 	for (uint32_t i = 0; i <= definition->param_count && rules->event_count != 0; i++) {
 		bool is_param = i < definition->param_count;
-		struct slice name = is_param ? definition->params[i].name : limit_by;
+		struct slice name = is_param ? definition->params[i].name : limit_by_argument(limit_by);
 		bool is_needed = is_param ? !definition->params[i].has_default : definition->open && name.size != 0;
 		if (is_needed && !slice_is(name, "event") && !slice_is(name, "key") && !slice_is(name, "value"))
 			return error_set(error, ERR_INVALID,
@@ -169,8 +169,12 @@ int start_rules_select_args(uint64_t version, const struct definition *workflow,
 	}
 	json_end_object(&json);
 	buffer_clear(out);
-	int code = definition_accept_sent_args(version, workflow, workflow->open ? offered : buffer_slice(&selected),
-	                                       out, error);
+	struct slice args = workflow->open ? offered : buffer_slice(&selected);
+	int code = definition_accept_sent_args(version, workflow, args, out, error);
+	if (code != 0) {
+		buffer_clear(out);
+		buffer_append_slice(out, args);
+	}
 	buffer_finish(&selected);
 	return code;
 }

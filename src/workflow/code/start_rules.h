@@ -30,7 +30,8 @@ int start_rules_check_scope(const struct definition *definition, struct slice pr
 /* ERR_INVALID unless `handler`, which may be NULL, can be started for every failure of `definition`. */
 int start_rules_check_handler(uint64_t version, const struct definition *definition, const struct definition *handler,
                               struct error *error);
-/* Appends the arguments of a workflow that the cluster starts. It gets those members of `offered` that it declares. */
+/* Appends the arguments of a workflow that the cluster starts. It gets those members of `offered` that it declares. If
+ * they do not fit, `out` has them unchecked. */
 int start_rules_select_args(uint64_t version, const struct definition *workflow, struct slice offered,
                             struct buffer *out, struct error *error);
 

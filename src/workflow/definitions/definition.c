@@ -95,6 +95,33 @@ int definition_accept_args(const struct definition *definition, struct slice jso
 	return definition_accept_sent_args(0, definition, json, out, error);
 }
 
+struct slice limit_by_argument(struct slice limit_by)
+{
+	const char *dot = limit_by.size != 0 ? memchr(limit_by.data, '.', limit_by.size) : NULL;
+	return dot != NULL ? (struct slice){limit_by.data, (size_t)(dot - limit_by.data)} : limit_by;
+}
+
+bool limit_by_find(struct slice limit_by, struct slice args, struct slice *ret_value)
+{
+	while (!json_member(args, limit_by, ret_value)) {
+		struct slice name = limit_by_argument(limit_by);
+		if (name.size == limit_by.size || !json_member(args, name, &args) || json_kind(args) != JSON_OBJECT)
+			return false;
+		limit_by = (struct slice){name.data + name.size + 1, limit_by.size - name.size - 1};
+	}
+	return true;
+}
+
+static int check_limit_by(uint64_t version, const struct definition *definition, struct slice args, struct error *error)
+{
+	struct slice limit_by = (definition->step != NULL ? definition->step : definition)->settings.limit_by, value;
+	if (limit_by.size == 0 || version < FEATURE_SETTLED_ENDS || limit_by_find(limit_by, args, &value) ||
+	    value_is_encoded(version, args))
+		return 0;
+	return error_set(error, ERR_TYPE, "the argument has no member \"%.*s\", which `limit_by` names",
+	                 SLICE_ARGS(limit_by));
+}
+
 int definition_accept_sent_args(uint64_t version, const struct definition *definition, struct slice json,
                                 struct buffer *out, struct error *error)
 {
@@ -106,11 +133,8 @@ int definition_accept_sent_args(uint64_t version, const struct definition *defin
 	if (json_kind(json) != JSON_OBJECT)
 		return error_set(error, ERR_TYPE, "the arguments must be one JSON object keyed by parameter name");
 	if (definition->open) {
-		struct slice limit_by = (definition->step != NULL ? definition->step : definition)->settings.limit_by, value;
-		if (limit_by.size != 0 && version >= FEATURE_SETTLED_ENDS && !json_member(json, limit_by, &value) &&
-		    !value_is_encoded(version, json))
-			return error_set(error, ERR_TYPE, "the argument has no member \"%.*s\", which `limit_by` names",
-			                 SLICE_ARGS(limit_by));
+		if ((result = check_limit_by(version, definition, json, error)) != 0)
+			return result;
 		buffer_append_slice(out, json);
 		return 0;
 	}
@@ -126,6 +150,9 @@ int definition_accept_sent_args(uint64_t version, const struct definition *defin
 		buffer_format(out, "%s\"" ENCODED_MARKER "\":%.*s", definition->param_count > 0 ? "," : "",
 		              SLICE_ARGS(values[definition->param_count]));
 	buffer_append_char(out, '}');
+	struct slice limit_by = definition->settings.limit_by;
+	if (result == 0 && limit_by_argument(limit_by).size != limit_by.size)
+		result = check_limit_by(version, definition, (struct slice){out->data + before, out->size - before}, error);
 	if (result < 0)
 		out->size = before;
 	mem_free(values);

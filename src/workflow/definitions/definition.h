@@ -263,4 +263,9 @@ int definition_accept_args(const struct definition *definition, struct slice jso
 int definition_accept_sent_args(uint64_t version, const struct definition *definition, struct slice json,
                                 struct buffer *out, struct error *error);
 
+/* `limit_by` is the name of an argument, or a path such as "value.tenant" that leads to a member of one. These two return
+ * the name of that argument in the path, and the value in `args`. An argument whose whole name matches comes first. */
+struct slice limit_by_argument(struct slice limit_by);
+bool limit_by_find(struct slice limit_by, struct slice args, struct slice *ret_value);
+
 #endif

@@ -115,6 +115,8 @@ int registry_declare_unit(struct registry *registry, uint64_t version, struct un
 		declaration_add_prefix(&unit->arena, unit->prefix, &definitions[i]);
 	for (uint32_t i = 0; i < registration->count; i++)
 		since = definitions[i].rules != NULL ? FEATURE_START_RULES : since;
+	struct slice unused;
+	since = json_member(json_trim(unit->source_text), SLICE("program"), &unused) ? FEATURE_START_RULES : since;
 	if ((result = check_handlers(registry, version, unit, definitions, registration->count, error)) != 0)
 		return result;
 	since = unit->prefix.size != 0 ? FEATURE_NAMESPACES : since;

@@ -23,12 +23,13 @@ nothing_else_restarts() { # WHAT
 	same "  and nothing else" "$(grep -c ' changed$' "$log")" "$2"
 }
 
-write_worker
+write_worker 'echo "$CLUSTERD_DECLARE_AS" >>../programs'
 touch ../last.txt
 mkdir templates
 start_dev --watch templates --watch ../last.txt --ignore 'gen_*' --ignore out/ -- sh worker.sh
 until_true "the worker starts" has_started 1
 restarts "a change in place" worker.sh append worker.sh
+same "each run replaces the subscriptions of the previous one" "$(sort -u ../programs | grep -c '^dev@.')" 2
 restarts "a file in new directories" a/b/new.py create a/b/new.py
 restarts "saving by renaming" a/b/new.py save_by_renaming a/b/new.py
 restarts "saving by renaming again" a/b/new.py save_by_renaming a/b/new.py

@@ -263,7 +263,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"UPDATE pi_instance SET key = ''",
 		"UPDATE pi_instance SET args = NULL, result = ''",
 		"INSERT INTO pi_call VALUES (1, 1, 'p', 'ready', NULL, NULL, NULL, 0, NULL, 1, NULL, 'process', 1, 0, "
-		"0, NULL, NULL, 0, 0, 0)",
+		"0, NULL, NULL, 0, 0, 0, NULL)",
 		"INSERT INTO rate_window VALUES ('p', 1, 1)",
 		"INSERT INTO pi_checkpoint VALUES (1, 1, 1, '[]', 1, NULL, x'00')",
 		"INSERT INTO idempotency_key VALUES (1, 'k', 'f', 1, 0, 0, NULL)",
@@ -332,6 +332,8 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO paused_process VALUES ('P', 1)",
 		"INSERT INTO instance_label VALUES (1, 'n', 'v')",
 		"INSERT INTO instance_deadline VALUES (1, 1, 1, 0)",
+		"INSERT INTO event_listener VALUES (1, 'e', 'null', '', 1)",
+		"INSERT INTO event_subscriber VALUES ('P', 'dev', '@1', 0)",
 		"INSERT INTO instance_date VALUES (1, 1, 0)",
 		"INSERT INTO instance_fork VALUES (2, 1)",
 		"INSERT INTO workflow_activity VALUES (0, 'p', 1, 0, 0, 0, 0, 0, 0)",

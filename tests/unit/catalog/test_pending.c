@@ -114,7 +114,7 @@ static void put_call(struct run *run)
 	must(run->fixture, catalog_call_put(run->fixture->catalog, &row));
 	reference(run,
 	          "INSERT OR REPLACE INTO pi_call VALUES (%d, %u, coalesce(%Q, ''), 'failed', %Q, %Q, %Q, %u, %Q, %lld,"
-	          " nullif(%lld, 0), coalesce(%Q, ''), %u, %lld, %u, nullif(%lld, 0), nullif(%lld, 0), %u, 0, 0)",
+	          " nullif(%lld, 0), coalesce(%Q, ''), %u, %lld, %u, nullif(%lld, 0), nullif(%lld, 0), %u, 0, 0, NULL)",
 	          (int)row.instance, row.ref, row.process.data, row.args.data, row.result.data, row.error.data,
 	          row.attempts, row.node.data, (long long)row.called_ms, (long long)row.returned_ms, row.kind.data,
 	          row.version, (long long)row.attempt, row.step, (long long)row.started_ms, (long long)row.due_ms,

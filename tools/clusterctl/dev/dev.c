@@ -123,6 +123,10 @@ static void start_worker(struct dev *dev)
 	sources_note_start(dev->sources);
 	dev->worker_due = MSEC_NEVER;
 	dev->worker_started = monotonic_ms();
+	/* A function that this run of the worker no longer declares then gets no more events. */
+	char *program = mem_format("dev@%d-%lld", (int)getpid(), (long long)dev->worker_started);
+	setenv("CLUSTERD_DECLARE_AS", program, 1);
+	mem_free(program);
 	fputs("dev: starting", stderr);
 	for (char *const *word = dev->command; *word != NULL; word++)
 		fprintf(stderr, " %s", *word);

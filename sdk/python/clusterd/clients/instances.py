@@ -88,7 +88,7 @@ class Instances(Storage):
         That happens at once or not at all. `idempotency_key` is as for `signal`.
 
         Raises:
-            APIError: The value does not fit one of those workflows, or the event has more than 10,000 receivers.
+            APIError: The event has more than 10,000 receivers.
         """
         body = encode(event_members(checked_event(name), value, key))
         response = self._post("emit", name, f"/v1/events/{quote(name)}", body, idempotency_key)

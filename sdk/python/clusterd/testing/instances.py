@@ -38,13 +38,16 @@ class Message:
     has_returned: bool = False
     began: bool = False  # Its start has created its instance.
 
+    def matches(self, wait: Entry) -> bool:
+        return self.name in wait.get("names", [wait.get("name")]) and bool(wait.get("key") == self.key)
+
     def note_receiver(self, instance: State) -> None:
         self.began, instance.is_signalled = not instance.is_signalled and not instance.journal, True
 
     def moves_on_from(self, instance: State) -> bool:
         if self.redelivers:
             return not self.has_moved
-        is_in_vain = self.began and (self.has_moved or not instance.taken)
+        is_in_vain = self.began and (self.has_moved or not any(instance.taken.values()))
         return (instance.end or {}).get("op") == "return" and not is_in_vain
 
     def move(self) -> State:
@@ -105,7 +108,8 @@ class State:
     operations: dict[int, dict[str, Any]] = dataclasses.field(default_factory=dict)  # Their entries in the journal.
     open: dict[int, Entry] = dataclasses.field(default_factory=dict)  # The commands that have no outcome yet.
     signals: list[Message] = dataclasses.field(default_factory=list)
-    taken: dict[int, Message] = dataclasses.field(default_factory=dict)  # The signal of each wait.
+    taken: dict[int, list[Message]] = dataclasses.field(default_factory=dict)  # The signals of each wait.
+    listens: list[tuple[str, Any]] = dataclasses.field(default_factory=list)  # The events that it has waited for.
     is_signalled: bool = False  # A signal with a start has reached it.
     children: dict[int, State] = dataclasses.field(default_factory=dict)
     owned: dict[int, State] = dataclasses.field(default_factory=dict)  # The children that end with it.
@@ -122,6 +126,24 @@ class State:
     cancel: str = ""  # "asked", and then "delivered".
     since: int = 0  # The position at which it was asked.
     end: Entry | None = None
+
+    def take(self, wait: Entry) -> Entry:
+        """Ends a wait with the oldest signals that it matches, and returns its outcome."""
+        ref = wait["ref"]
+        signals = self.taken[ref] = [each for each in self.signals if each.matches(wait)][:wait.get("batch_max", 1)]
+        self.signals = [each for each in self.signals if each not in signals]
+        del self.open[ref]
+        values = [{"value": each.value, "types": each.types} for each in signals]
+        if "batch_max" in wait:
+            for each in signals:
+                if each.answer:
+                    each.answer({"value": None})
+                each.answer = None
+            return {"type": "result", "ref": ref, "entries": values}
+        outcome = {"type": "result", "ref": ref, "name": signals[0].name, **values[0]}
+        if signals[0].answer:  # The ref of the wait serves as the id of the request.
+            self.requests[ref], outcome["request"] = signals[0], ref
+        return outcome
 
 
 class TestInstance(Generic[T]):

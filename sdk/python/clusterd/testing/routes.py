@@ -17,19 +17,21 @@ from ..definitions import Definition
 from ..directories import check_name
 from ..errors import APIError, Error
 from ..execution import Entry
+from ..events import SIGNAL_PREFIX
 from ..json_text import encode, parse_json
 from ..transport import Node, Transport
+from .emitting import emit
 from .instances import Message, State, TestInstance, carried
 
 if TYPE_CHECKING:
     from .simulation import Simulation
 
-ROUTE = re.compile(r"/v1/(workflows|instances)/([^/]+)(?:/([a-z]+))?(?:/([^/]+))?")
+ROUTE = re.compile(r"/v1/(workflows|instances|events)/([^/]+)(?:/([a-z]+))?(?:/([^/]+))?")
 DURATIONS = {"delay", "deadline", "debounce", "debounce_max"}
 DEBOUNCES_BY_DEFAULT = 10
 UNSUPPORTED = (
-    "a client in a simulation can start, signal, ask, cancel, read and await instances, transfer files, and nothing "
-    "else; test this with clusterd.testing.Node"
+    "a client in a simulation can start, signal, ask, cancel, read and await instances, emit events, transfer files, "
+    "and nothing else; test this with clusterd.testing.Node"
 )
 
 
@@ -109,6 +111,8 @@ class Routes(Transport):
 
     def _serve(self, method: str, parts: list[str], query: Entry, body: Any, wait: float) -> Any:
         subject, name, action, message = parts
+        if subject == "events":
+            return emit(self._simulation, {**body, "name": SIGNAL_PREFIX + name})
         if subject == "workflows" and action == "start":
             return self._row(self._start(name, body if ENVELOPE in query else {"args": body}, query), wait)
         if subject == "workflows" and action == "starts":

@@ -26,6 +26,7 @@ from ..context import EPOCH
 from ..decoding import RUN_NAME
 from ..definitions import ATTRIBUTE, Definition, Target, definition_of
 from ..errors import Blocked, Error, NondeterminismError, StepError
+from ..events import SIGNAL_PREFIX
 from ..execution import Entry, Execution, replay
 from ..json_text import TypedText, parse_json
 from ..logs import collecting, log
@@ -37,6 +38,7 @@ from ..values import MILLISECOND
 from ..worker import Worker
 from ..writing import to_json
 from .async_steps import run_async
+from .emitting import emit
 from .instances import Chunks, Message, State, TestInstance, carried, message_of
 from .routes import Routes
 from .turns import Turns
@@ -328,6 +330,8 @@ class Simulation:
     def _finish(self, instance: State, ref: int, result: Entry) -> None:
         if instance.cancel == "asked" and instance.open.get(ref, {}).get("op") in ("sleep", "signal"):
             self._later(1, lambda: self._finish(instance, ref, result))  # A timer does not overtake it.
+        elif "batch_max" in instance.open.get(ref, {}):
+            self._record(instance, instance.take(instance.open[ref]))
         elif instance.open.pop(ref, None) is not None:
             self._record(instance, {"type": "failure" if "error" in result else "result", "ref": ref, **result})
 
@@ -347,15 +351,16 @@ class Simulation:
                 request.answer(_failed(command, "refused") if "error" in command else carried(command))
         elif op == "unread":
             instance.requests.pop(ref, None)
-            if not (signal := instance.taken.pop(ref)).has_returned and "dropped" not in command:
-                signal.has_returned = True
-                instance.signals.insert(0, signal)
-                self._later(0, functools.partial(self._offer, instance))
+            for signal in () if "misfit" in command else reversed(instance.taken.pop(ref)):
+                if not signal.has_returned and "dropped" not in command:
+                    signal.has_returned = True
+                    instance.signals.insert(0, signal)
+                    self._later(0, functools.partial(self._offer, instance))
         elif op == "cancel":
             instance.open.pop(ref, None)
             if ref in instance.taken:
                 instance.requests.pop(ref, None)
-                instance.signals.insert(0, instance.taken.pop(ref))
+                instance.signals[:0] = instance.taken.pop(ref)
                 instance.journal = [each for each in instance.journal if "seq" not in each or each.get("ref") != ref]
             instance.operations[ref]["cancelled"] = True
             if ref in instance.owned:
@@ -365,7 +370,7 @@ class Simulation:
         else:
             name = "" if "names" in command else command.get("name", op)
             instance.operations[ref] = {"type": "operation", "ref": ref, "op": op, "name": name}
-            instance.operations[ref].update({"accepts": command["accepts"]} if "accepts" in command else {})
+            instance.operations[ref].update({each: command[each] for each in command.keys() & {"accepts", "batch_max"}})
             instance.journal.append(instance.operations[ref])
             if op != "changed":
                 instance.open[ref] = command
@@ -379,11 +384,14 @@ class Simulation:
             self._later(0, lambda: self._attempt(instance, command, 1))
             return
         if op == "send" and not command.keys() & {"child", "instance", "instance_key"}:
-            raise Error("a simulation cannot emit an event; test this with clusterd.testing.Node")
+            counts = emit(self, command)
+            return self._later(0, lambda: self._finish(instance, ref, {"value": counts}))
         if op == "start":
             self._start_child(instance, command)
             return
         if op == "signal":
+            if command.get("name", "").startswith(SIGNAL_PREFIX):
+                instance.listens.append((command["name"], command.get("key")))
             if "timeout_ms" not in command:
                 return
             result, delay = _error("timeout", "no signal arrived"), command["timeout_ms"]
@@ -512,16 +520,11 @@ class Simulation:
         if not instance.signals or instance.cancel == "asked":
             return None
         waits = [each for each in instance.open.values() if each["op"] == "signal"]
-        for (position, signal), wait in itertools.product(enumerate(instance.signals if waits else ()), waits):
-            if signal.name in wait.get("names", [wait.get("name")]) and wait.get("key") == signal.key:
-                ref = wait["ref"]
-                del instance.signals[position], instance.open[ref]
-                instance.taken[ref] = signal
-                outcome = {"type": "result", "ref": ref, "name": signal.name, "value": signal.value}
-                outcome["types"] = signal.types
-                if signal.answer:  # The ref of the wait serves as the id of the request.
-                    instance.requests[ref], outcome["request"] = signal, ref
-                return outcome
+        counts: collections.Counter[int] = collections.Counter()
+        for signal, wait in itertools.product(instance.signals if waits else (), waits):
+            counts[wait["ref"]] += signal.matches(wait)
+            if counts[wait["ref"]] == wait.get("batch_max", 1):
+                return instance.take(wait)
         return None
 
     # Steps

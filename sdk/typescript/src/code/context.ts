@@ -1,7 +1,7 @@
 // The `ctx` of a workflow function. It checks arguments, encodes them, and passes the operations to the execution.
 import { checkOutsideRun, scopes, type Scope } from "../ambient.js";
 import { logLine, type Call } from "../calls.js";
-import { checkOptions, nameOf, wholeNumber } from "../definitions.js";
+import { checkOptions, integerIn, nameOf, wholeNumber } from "../definitions.js";
 import type { Arguments, Step, Workflow } from "../definitions.js";
 import { CancelledError, describe, noteBirth } from "../errors.js";
 import { checkEvent, eventMembers, SIGNAL_PREFIX, type Emitted } from "../events.js";
@@ -20,9 +20,10 @@ import type {
   Request,
   RunOptions,
   SendOptions,
+  SignalBatchOptions,
   SignalWaitOptions,
 } from "./handles.js";
-import type { Success } from "./journal.js";
+import type { Batched, Success } from "./journal.js";
 import { childMembers, encodeName, member, runMembers, targetMembers, valueMembers } from "./members.js";
 import type { Origin } from "./operations.js";
 import { Pending, REF, Unread, watchRaces } from "./pending.js";
@@ -32,6 +33,7 @@ import { checkInFunction } from "./turns.js";
 import { DEFAULTS } from "./verdicts.js";
 
 const WITHOUT_RESULT = ["sleep", "send", "stop"];
+const BATCH_MAX = 1000;
 const RUN_TIMEOUT_MS = 3_600_000;
 const TRACEPARENT = /^00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}$/;
 
@@ -68,6 +70,7 @@ interface IssueOptions {
   run?: Run;
   /** The id of the instance that it asks, if that is known. */
   instance?: number;
+  isBatch?: boolean;
   isDetached?: boolean;
 }
 
@@ -141,7 +144,7 @@ export class Context<Args = object> {
     op: string,
     name: string,
     members: string,
-    { convert, run, instance, isDetached }: IssueOptions = {},
+    { convert, run, instance, isDetached, isBatch }: IssueOptions = {},
   ): Issued<T> {
     const execution = this.#durable;
     let settle!: (value: unknown) => void;
@@ -162,7 +165,7 @@ export class Context<Args = object> {
             : unpack(outcome.value, outcome.types),
       );
     };
-    const ref = execution.issue({ op, name, resolve, reject, instance, isDetached }, members, run);
+    const ref = execution.issue({ op, name, resolve, reject, instance, isDetached, isBatch }, members, run);
     operation[REF] = ref;
     operation.execution = execution;
     (operation as unknown as Issued<T>).cancel = cancelling(() => {
@@ -324,9 +327,43 @@ export class Context<Args = object> {
   }
 
   /**
-   * Waits for the next event with this name and key. Unlike a signal, one that was emitted earlier does not count.
+   * Takes a batch of signals in one operation. It ends when the batch is full, or after `withinMs`.
+   * @returns The values, oldest first. The array may be empty.
+   * @example const rows = await ctx.signals<Row>("row", { max: 100, withinMs: 5000 });
+   */
+  signals<T = unknown>(name: string, options: SignalBatchOptions<T>): Operation<T[]> {
+    checkOptions("ctx.signals()", options, ["max", "withinMs", "key", "schema"]);
+    const { max, withinMs, key, schema } = options;
+    const execution = this.#execution;
+    const members =
+      `,"name":${encodeName(name)}${member("key", key)}${member("timeout_ms", wholeNumber("withinMs", withinMs))}` +
+      member("batch_max", integerIn("max", max ?? 0, 1, BATCH_MAX));
+    const convert = (_: unknown, { entries }: Success) =>
+      schema ? entries : entries!.map(({ value, types }) => unpack(value, types));
+    const wait = this.#issue<unknown[]>("signal", name, members, { convert, isBatch: true });
+    if (!schema) return wait as Operation<T[]>;
+    const validValues = async (): Promise<T[]> => {
+      const values: T[] = [];
+      for (const [index, { value, types, strict }] of ((await wait) as Batched[]).entries()) {
+        const given = unpack(value, types);
+        try {
+          values.push(await execution.validate(schema, given, `signal ${name}`, `${wait[REF]}.${index}`, strict));
+        } catch (error) {
+          this.log(`ignored a signal: ${describe(error).message}`);
+          execution.tell("unread", `,"ref":${wait[REF]},"misfit":true`);
+        }
+      }
+      execution.unread!.note(wait[REF], valid);
+      return values;
+    };
+    const valid: Pending<T[]> = Pending.adopt(validValues());
+    return Object.assign(valid, { cancel: cancelling(() => wait.cancel()), [REF]: -1 });
+  }
+
+  /**
+   * Waits for the next event with this name and key. From its first such wait on, the instance keeps those events.
    * @returns The value of the event.
-   * @throws TimeoutError after `timeoutMs`.
+   * @throws TimeoutError after `timeoutMs`, or StepError if the instance had no room to keep an earlier event.
    */
   event<T = unknown>(name: string, options: SignalWaitOptions<T> = {}): Operation<T> {
     checkOptions("ctx.event()", options, ["key", "timeoutMs", "schema"]);

@@ -291,9 +291,10 @@ export class Execution {
       this.children?.delete(outcome.ref);
       if (open && isStep(open) && outcome.type === "failure" && outcome.error.cause === "timeout")
         this.interrupted.push(open.name);
-      if (open && outcome.type === "result" && outcome.traceparent && !this.isRepeating)
-        for (const middleware of this.code.middleware)
-          middleware[RECEIVED]?.(this, outcome.name ?? open.name, outcome.traceparent);
+      if (open?.op === "signal" && outcome.type === "result" && !this.isRepeating)
+        for (const { traceparent } of outcome.entries ?? [outcome])
+          for (const middleware of traceparent ? this.code.middleware : [])
+            middleware[RECEIVED]?.(this, outcome.name ?? open.name, traceparent!);
       if (outcome.ref >= this.#nextRef) this.#differ(outcome.ref);
       else if (outcome.type === "result") open?.resolve(outcome);
       else open?.reject(this.failures.of(outcome, open, errorOf(open, outcome.error)));
@@ -574,7 +575,7 @@ export class Execution {
     const ref = this.#nextRef++;
     const recorded = this.#recorded?.get(ref);
     const draws = this.#draws.takeLast();
-    const isOther = recorded && (recorded.op !== op || recorded.name !== name);
+    const isOther = recorded && (recorded.op !== op || recorded.name !== name || !recorded.batch_max !== !open.isBatch);
     const difference = isOther ? `issues ${label(open)}` : recorded && this.trial?.difference(recorded, members, draws);
     if (difference) {
       this.#differ(ref, `${difference} ${sourceLine()}`);

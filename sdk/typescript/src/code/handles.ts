@@ -77,5 +77,16 @@ export interface SignalWaitOptions<T> {
   schema?: Schema<unknown, T>;
 }
 
+export interface SignalBatchOptions<T> {
+  /** The batch is full with this many signals, from 1 to 1,000, or with 1 MiB. */
+  max: number;
+  /** After this time, take the signals that are there. By default, wait for a full batch. */
+  withinMs?: number;
+  /** Take only signals with this key. */
+  key?: unknown;
+  /** Validates each value. An invalid one is left out, and is reported as unhandled. */
+  schema?: Schema<unknown, T>;
+}
+
 /** An entrant of `ctx.race`: an operation, or an async function with any number of them. */
 export type Racer = Operation<unknown> | (() => Promise<unknown>);

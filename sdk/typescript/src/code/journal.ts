@@ -12,6 +12,14 @@ export interface Failure {
   caused_by?: SentCause;
 }
 
+/** One signal of a batch. */
+export interface Batched {
+  value: unknown;
+  types?: unknown;
+  traceparent?: string;
+  strict?: boolean;
+}
+
 export type Outcome = { seq: number; time_ms: number } & (
   | { type: "start"; args: unknown; args_types?: unknown; first_ref: number; seed: string }
   | {
@@ -23,6 +31,8 @@ export type Outcome = { seq: number; time_ms: number } & (
       request?: number;
       traceparent?: string;
       strict?: boolean;
+      /** A batch has its signals in place of `value`. */
+      entries?: Batched[];
       /** Set in place of `value` if the worker has kept that. */
       kept?: boolean;
       /** Set if the value has no tags and is delivered only once, so that the function can have it as it is. */
@@ -40,6 +50,7 @@ export interface Recorded {
   op: string;
   name: string;
   cancelled?: boolean;
+  batch_max?: number;
   /** Only a trial gets these two. */
   given?: Record<string, unknown>;
   draws?: number;

@@ -47,14 +47,16 @@ export interface Open {
   instance: number | undefined;
   /** Set for a start whose child goes on without its parent. */
   isDetached: boolean | undefined;
+  /** Set for a wait that takes several signals. */
+  isBatch?: boolean | undefined;
   resolve: (outcome: Success) => void;
   reject: (error: unknown) => void;
 }
 
 export type NewOperation = Omit<Open, "branch" | "run" | "position">;
 
-export function label({ op, name }: { op: string; name: string }): string {
-  return op === name ? op : `${op} ${JSON.stringify(name)}`;
+export function label({ op, name, isBatch, batch_max }: Partial<Open & Recorded>): string {
+  return op === name ? op! : `${isBatch || batch_max ? "signals" : op} ${JSON.stringify(name)}`;
 }
 
 /** The innermost place on the stack that is not in this package. */

@@ -16,7 +16,8 @@ type Part =
 
 export interface Verdict {
   /** The arguments, or the ref of the wait. */
-  of: "start" | number;
+  /** This is "start", the ref of a wait, or "REF.INDEX" for a signal of a batch. */
+  of: string | number;
   /** Why the signal was dropped. */
   error?: string;
   /** Absent if it is the same as the input. */

@@ -10,6 +10,7 @@ import { Replayer } from "../code/replayer.js";
 import type { Run } from "../code/run.js";
 import type { WorkflowCode } from "../definitions.js";
 import { ClusterdError, NondeterminismError, type SentCause } from "../errors.js";
+import { SIGNAL_PREFIX } from "../events.js";
 import type { Outbox, Uplink } from "../outbox.js";
 import { messageOf, packedIn, split, unpackText } from "../packed.js";
 import type { Chunk } from "../records.js";
@@ -27,6 +28,8 @@ interface Command {
   key?: unknown;
   names?: string[];
   dropped?: boolean;
+  misfit?: boolean;
+  batch_max?: number;
   child: number;
   instance?: number;
   output?: unknown;
@@ -75,7 +78,7 @@ type Started = { model: Model; existed: boolean };
 export type Reply = { value: Packed } | { error: Failure };
 
 /** What reaches a function in the order of its arrival: a signal, a timer that has fired, or the cancellation. */
-type Message = Signal | (() => void) | "cancel";
+type Message = Signal | ((position: number) => void) | "cancel";
 
 interface Begun {
   call: Attempt;
@@ -111,9 +114,10 @@ export class Model {
   readonly #begun = new Map<number, Begun>(); // Runs that have started at their call.
   readonly #attempted = new Map<number, string>(); // Open steps that have had an attempt.
   readonly #messages: Message[] = []; // Those that are not in the journal yet.
-  readonly #waits = new Map<number, { names: string[]; key: string }>();
+  readonly #waits = new Map<number, { names: string[]; key: string; max?: number }>();
+  readonly #listens = new Set<string>(); // The name and the key of each event that it has waited for.
   readonly #closed = new Set<string>();
-  readonly #taken = new Map<number, Signal>();
+  readonly #taken = new Map<number, Signal[]>();
   readonly #unanswered = new Map<number, Signal>(); // Requests, by the ref of the wait that has taken them.
   readonly #children = new Map<number, { model: Model; attached: boolean }>();
   readonly #held: (() => unknown)[] = []; // Attempts that wait until the function has answered its cancellation.
@@ -174,7 +178,36 @@ export class Model {
   }
 
   signal(name: string, key: unknown, value: Packed, more?: Partial<Signal>): void {
-    this.#arrive({ name, key: encodePlain(key), value, ...more });
+    this.#arrive({ name, key: encodePlain(key ?? null), value, ...more });
+  }
+
+  /** Gives an event to each open wait for it, or else keeps it. Returns the number of those waits. */
+  offerEvent(name: string, given: unknown, value: Packed): number {
+    const key = encodePlain(given ?? null);
+    if (this.state !== "running" || !this.#listens.has(`${name} ${key}`)) return 0;
+    const waits = [...this.#waits.values()].filter((wait) => wait.names[0] === name && wait.key === key);
+    const unserved = Math.max(waits.length - this.#queued(name, key).length, 0);
+    for (let copy = 0; copy < (unserved || 1); copy++) this.#messages.push({ name, key, value });
+    this.world.later(0, () => this.#recordMessage());
+    return unserved;
+  }
+
+  /** The signals with this name and key among the first messages. */
+  #queued(name: string, key: string, count = Infinity): Signal[] {
+    const signals = this.#messages.slice(0, count).filter((one) => typeof one === "object");
+    return signals.filter((one) => one.name === name && one.key === key);
+  }
+
+  #takeBatch(ref: number, signals: Signal[]): void {
+    this.#waits.delete(ref);
+    this.#open.delete(ref);
+    this.#taken.set(ref, signals);
+    for (const signal of signals) {
+      if (this.#messages.includes(signal)) this.#messages.splice(this.#messages.indexOf(signal), 1);
+      signal.respond?.({ value: "null" });
+      delete signal.respond;
+    }
+    this.#record({ type: "result", ref, entries: signals.map(({ value }) => messageOf("value", value)) });
   }
 
   #arrive(message: Message): void {
@@ -188,7 +221,7 @@ export class Model {
     if (this.state !== "running" || this.#messageSeq > this.#answered) return;
     for (const [index, message] of this.#messages.entries()) {
       if (message === "cancel" && this.#running.size > 0) return;
-      const record = this.#recorderOf(message);
+      const record = this.#recorderOf(message, index);
       if (!record) continue;
       // The outcomes that a cancellation has waited for come together with it.
       if (!isAnswered && message !== "cancel") return;
@@ -201,8 +234,8 @@ export class Model {
     }
   }
 
-  #recorderOf(message: Message): (() => void) | undefined {
-    if (typeof message === "function") return message;
+  #recorderOf(message: Message, index: number): (() => void) | undefined {
+    if (typeof message === "function") return () => message(index);
     if (message === "cancel") {
       return () => {
         this.#cancel = "recorded";
@@ -214,12 +247,15 @@ export class Model {
         this.#cancelSeq = this.#seq;
       };
     }
-    for (const [ref, { names, key }] of this.#waits) {
+    for (const [ref, { names, key, max }] of this.#waits) {
       if (!names.includes(message.name) || message.key !== key) continue;
+      const batch = max && this.#queued(message.name, key, index + 1);
+      if (batch && batch.length < max) continue;
+      if (batch) return () => this.#takeBatch(ref, batch);
       return () => {
         this.#waits.delete(ref);
         this.#open.delete(ref);
-        this.#taken.set(ref, message);
+        this.#taken.set(ref, [message]);
         if (message.respond) this.#unanswered.set(ref, message);
         this.#record({
           type: "result",
@@ -233,7 +269,7 @@ export class Model {
     return undefined;
   }
 
-  #setTimer(ms: number, fire: () => void): void {
+  #setTimer(ms: number, fire: (position: number) => void): void {
     this.world.later(ms, () => this.#arrive(fire));
   }
 
@@ -352,7 +388,7 @@ export class Model {
   #carryOut(command: Command, run: Run | undefined): void {
     const { op, ref, name } = command;
     if (op === "cancel") return name === undefined ? this.#cancelOperation(ref) : undefined;
-    if (op === "unread") return command.dropped ? undefined : this.#returnUnread(ref);
+    if (op === "unread") return command.dropped || command.misfit ? undefined : this.#returnUnread(ref);
     if (op === "publish") return void this.published.set(name, command.value);
     if (op === "label")
       return void (command.value === null ? this.labels.delete(name) : this.labels.set(name, command.value as string));
@@ -367,7 +403,8 @@ export class Model {
       this.failure = { cause: "error", message, type, traceback, details, caused_by };
       return this.#end("failed");
     }
-    this.#operations.set(ref, { type: "operation", ref, op, name: command.names ? "" : (name ?? op) });
+    const { batch_max } = command;
+    this.#operations.set(ref, { type: "operation", ref, op, name: command.names ? "" : (name ?? op), batch_max });
     this.#nextRef = ref + 1;
     if (op !== "changed") this.#open.add(ref);
     if (op === "run" && !run) this.#resolve(ref, packedIn(command, "output"));
@@ -401,16 +438,20 @@ export class Model {
     for (const message of this.#messages.splice(0)) {
       if (typeof message !== "object") continue;
       const { redelivers, began, hasMoved } = message;
-      const isInVain = began && (hasMoved || this.#taken.size === 0);
+      const isInVain = began && (hasMoved || this.#taken.values().every((signals) => signals.length === 0));
       const next = (redelivers ? !hasMoved : this.state === "completed" && !isInVain) && message.restart?.();
       if (next) next.model.#arrive({ ...message, began: !next.existed, hasMoved: true });
       else message.respond?.(this.#unansweredError("NotReceived", "ended"));
     }
   }
 
-  #wait({ ref, name, names = [name], key, timeout_ms }: Command): void {
-    this.#waits.set(ref, { names, key: encodePlain(key) });
+  #wait({ ref, name, names = [name], key: given, timeout_ms, batch_max: max }: Command): void {
+    const key = encodePlain(given ?? null);
+    this.#waits.set(ref, { names, key, max });
+    if (name?.startsWith(SIGNAL_PREFIX)) this.#listens.add(`${name} ${key}`);
     if (timeout_ms === undefined) return;
+    const take = (position: number) => this.#waits.has(ref) && this.#takeBatch(ref, this.#queued(name, key, position));
+    if (max) return this.#setTimer(timeout_ms, take);
     const expire = () => this.#waits.delete(ref) && this.#reject(ref, { cause: "timeout", message: "timed out" });
     this.#setTimer(timeout_ms, expire);
   }
@@ -517,7 +558,7 @@ export class Model {
     const { op, ref, child, workflow, name, key, timeout_ms } = command;
     const value = packedIn(command, "value");
     const target = command.instance ?? command.instance_key;
-    if (!target && !child) throw new ClusterdError("a TestCluster cannot emit an event; test this with startNode()");
+    if (!target && !child) return this.#resolve(ref, encodePlain(this.world.emit(name, command)));
     const start = () =>
       this.world.start(workflow!, packedIn(command, "args"), { key: command.instance_key, reuseKey: true });
     const started = workflow ? start() : undefined;
@@ -546,8 +587,7 @@ export class Model {
     this.#open.delete(ref);
     this.#running.delete(ref);
     this.#waits.delete(ref);
-    const signal = this.#taken.get(ref);
-    if (signal) this.#messages.unshift(signal);
+    this.#messages.unshift(...(this.#taken.get(ref) ?? []));
     this.#taken.delete(ref);
     this.#unanswered.delete(ref);
     this.#stoppedAt = Math.max(this.#stoppedAt, this.#endsAt.get(ref) ?? 0);
@@ -557,8 +597,8 @@ export class Model {
   }
 
   #returnUnread(ref: number): void {
-    const signal = this.#taken.get(ref);
-    if (signal && !signal.hasReturned) this.#messages.unshift({ ...signal, hasReturned: true });
+    const signals = this.#taken.get(ref)?.filter(({ hasReturned }) => !hasReturned) ?? [];
+    this.#messages.unshift(...signals.map((signal) => ({ ...signal, hasReturned: true })));
     this.#taken.delete(ref);
     this.#unanswered.delete(ref);
   }

@@ -2,6 +2,7 @@
 import { scopes } from "../ambient.js";
 import { noteRequest } from "../code/turns.js";
 import { ApiError, ClusterdError } from "../errors.js";
+import { SIGNAL_PREFIX } from "../events.js";
 import { ENVELOPE, messageOf, packedIn } from "../packed.js";
 import { UNSUPPORTED_IN_TEST, type Request } from "../transport.js";
 import { decode, type Packed } from "../values.js";
@@ -11,7 +12,7 @@ import type { World } from "./world.js";
 type Query = Partial<Record<string, string>>;
 type Body = { args: unknown; value: unknown; key: string };
 
-const ROUTE = /^\/v1\/(workflows|instances)\/([^/]+)(?:\/([a-z]+))?(?:\/([^/]+))?$/;
+const ROUTE = /^\/v1\/(workflows|instances|events)\/([^/]+)(?:\/([a-z]+))?(?:\/([^/]+))?$/;
 
 function refuse(status: number, code: string, detail: string): never {
   throw new ApiError(status, { code, detail });
@@ -42,6 +43,7 @@ export class Routes {
   async #respond(method: string, parts: string[], query: Query, body: Body, waits: boolean): Promise<unknown> {
     const [, subject, name = "", action = "", message = ""] = parts;
     const whole = (member: "args" | "value") => packedIn(query[ENVELOPE] ? body : { [member]: body }, member);
+    if (subject === "events") return this.world.emit(SIGNAL_PREFIX + name, body);
     if (subject === "workflows" && action === "start")
       return this.#row(this.#start(name, whole("args"), query).model, waits);
     if (subject === "workflows" && action === "starts") {

@@ -4,7 +4,9 @@ import type { Call } from "../calls.js";
 import { checks } from "../code/checks.js";
 import type { WorkflowCode } from "../definitions.js";
 import type { StepError } from "../errors.js";
+import { SIGNAL_PREFIX, type Emitted } from "../events.js";
 import { checkLabels, type StartOptions } from "../options.js";
+import { packedIn } from "../packed.js";
 import { loadInspector } from "../runtime.js";
 import { catchStrayErrors } from "../strays.js";
 import type { Surroundings } from "../surroundings.js";
@@ -110,6 +112,17 @@ export class World {
     };
     enqueue();
     return { model, existed: false };
+  }
+
+  /** Delivers an event without flow control or limits. `signal` is the name that its waits have. */
+  emit(signal: string, message: { key?: unknown; value: unknown; args_types?: unknown }): Emitted {
+    const { key = null, value, args_types } = message;
+    const event = signal.slice(SIGNAL_PREFIX.length);
+    const woken = this.instances.reduce((sum, one) => sum + one.offerEvent(signal, key, packedIn(message, "value")), 0);
+    const subscribers = [...this.functions.events].filter(([, events]) => events.includes(event));
+    const args = packedIn({ args: { event, key, value }, args_types }, "args");
+    for (const [workflow] of subscribers) this.start(workflow, args, { labels: { "clusterd/event": event } });
+    return { started: subscribers.length, woken };
   }
 
   /** A workflow that does what the cluster does for a plain task. */

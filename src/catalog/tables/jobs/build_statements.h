@@ -2,6 +2,8 @@
 #ifndef CLUSTERD_CATALOG_BUILD_STATEMENTS_H
 #define CLUSTERD_CATALOG_BUILD_STATEMENTS_H
 
+#include "catalog/tables/partial_indexes.h"
+
 /* clang-format off */
 #define UNRELEASED_UNITS \
 	"SELECT unit FROM process AS p WHERE NOT EXISTS" \
@@ -30,7 +32,8 @@
 	X(STATEMENT_OPEN_GROUP, "SELECT " INSTANCE_GROUP ", process, version, worker_job" OPEN_WHERE_GROUP " > ?1 ORDER BY 1 LIMIT 1") \
 	X(STATEMENT_OPEN_IN_GROUP, "SELECT id" OPEN_WHERE_GROUP " = ?1 AND id > ?2 ORDER BY id LIMIT ?3") \
 	X(STATEMENT_TASK_BUILD_PUT, "INSERT OR REPLACE INTO task_build VALUES (?1, ?2, ?3, ?4)") \
-	X(STATEMENT_HAS_SIGNALS, "SELECT 1 FROM signal WHERE instance = ?1 AND seq > ?2 LIMIT 1") \
+	X(STATEMENT_HAS_SIGNALS, "SELECT 1 FROM signal WHERE instance = ?1 AND seq > ?2" \
+	  " AND NOT (?3 AND " SQL_IS_EVENT("name") ") LIMIT 1") \
 	X(STATEMENT_VERSION_REVERT, "INSERT OR IGNORE INTO reverted_version VALUES (?1, ?2)") \
 	X(STATEMENT_VERSION_UNREVERT, "DELETE FROM reverted_version WHERE name = ?1 AND version = ?2") \
 	X(STATEMENT_VERSION_IS_REVERTED, "SELECT 1 FROM reverted_version WHERE name = ?1 AND version = ?2") \

@@ -54,9 +54,10 @@ int catalog_task_build_put(struct catalog *catalog, struct slice task, uint32_t 
 	                     sql_number(build));
 }
 
-int catalog_has_signals(struct catalog *catalog, uint64_t instance, uint64_t after)
+int catalog_has_signals(struct catalog *catalog, uint64_t instance, uint64_t after, bool ignores_events)
 {
-	return STATEMENT_HAS_ROW(catalog, STATEMENT_HAS_SIGNALS, sql_number(instance), sql_number(after));
+	return STATEMENT_HAS_ROW(catalog, STATEMENT_HAS_SIGNALS, sql_number(instance), sql_number(after),
+	                         sql_number(ignores_events));
 }
 
 int catalog_bindings_open(struct catalog *catalog, uint64_t after, int limit, catalog_binding_found *found,

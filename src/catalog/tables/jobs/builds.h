@@ -50,7 +50,7 @@ int catalog_build_is_used(struct catalog *catalog, struct slice job, uint32_t bu
 int catalog_binding_put(struct catalog *catalog, const struct catalog_binding *binding);
 int catalog_binding_read(struct catalog *catalog, uint64_t instance, catalog_binding_found *found, void *context);
 /* Returns 1 if a signal that arrived after this position is queued for the instance, and 0 if none is. */
-int catalog_has_signals(struct catalog *catalog, uint64_t instance, uint64_t after);
+int catalog_has_signals(struct catalog *catalog, uint64_t instance, uint64_t after, bool ignores_events);
 /* Visits up to `limit` unfinished instances after an id, in order. Returns their number. */
 int catalog_bindings_open(struct catalog *catalog, uint64_t after, int limit, catalog_binding_found *found,
                           void *context);

@@ -528,7 +528,7 @@ static int apply_other(struct machine *machine, struct running *running, const s
 		return command->dropped ? child_drop(machine, running, command->ref)
 		                        : operation_cancel(machine, running, command->ref);
 	case CODE_UNREAD:
-		return wait_unread(machine, running, command->ref, command->dropped);
+		return wait_unread(machine, running, command);
 	case CODE_REPLY:
 		return request_reply(machine, running, command);
 	case CODE_LABEL:

@@ -11,6 +11,7 @@
  *   code_activations.c  sending activations and applying their answers
  *   code_operations.c   runs, calls, sleeps and signal waits
  *   code_messages.c     the order of signals, timers and the cancellation
+ *   code_batches.c      waits that take several signals
  *   code_waits.c        signals of the wrong type, and those that a wait gives back
  *   code_children.c     operations on other instances
  *   code_sends.c        signals and requests to other instances
@@ -152,7 +153,13 @@ int operation_record_cancelled(struct machine *machine, struct call *call);
 /* code_waits.c. Both do nothing unless the closed call is a wait that has taken a signal, which they queue again. */
 /* The journal loses the outcome, which the function must not have seen. */
 int wait_give_back(struct machine *machine, struct running *running, const struct catalog_call *row);
-int wait_unread(struct machine *machine, struct running *running, uint32_t ref, bool drops);
+int wait_unread(struct machine *machine, struct running *running, const struct code_command *command);
+
+/* code_batches.c */
+/* Sets `queued_seq` to the signal that fills the batch, or to 0. */
+int batch_peek(struct machine *machine, struct call *wait);
+/* Closes the wait with the queued signals up to this position. */
+int batch_give(struct machine *machine, struct call *wait, uint64_t until);
 
 /* code_messages.c */
 /* Records the next messages, if the function is ready for them. It has answered all outcomes before `seen`. */
@@ -199,6 +206,7 @@ int ask_resume(struct machine *machine, struct call *call, const struct code_com
                bool *ret_done);
 
 /* code_scope.c */
+#define DENIED_KEY "\"clusterd:denied\"" /* A wait that was outside the scope has this in place of its key. */
 /* The patterns that an answer is limited to. They have no data if it is not limited. */
 struct slice scope_of_answer(const struct machine *machine, struct slice metadata);
 int operation_begin_in_scope(struct machine *machine, struct call *call, const struct code_command *command,
@@ -215,6 +223,10 @@ int journal_output(struct machine *machine, struct call *run, const struct code_
 /* Closes a wait with the signal at `seq`. */
 int journal_signal(struct machine *machine, struct call *wait, struct slice name, uint64_t seq,
                    struct text *take_value);
+int journal_batch(struct machine *machine, struct call *wait, struct text *take_signals);
+/* A wait has taken the signal at `seq`. Writes the members that its outcome gains, and moves its types to `out_types`. */
+int journal_describe_signal(struct machine *machine, const struct call *wait, uint64_t seq, struct json_writer *outcome,
+                            struct buffer *out_types);
 int journal_raise_cancel(struct machine *machine, struct code_state *state);
 
 /* code_namespace.c. The second sets `why` if the operation would reach into another namespace. */

@@ -5,7 +5,7 @@
  * the time that the function saw. */
 #include "coordinator/state/functions/code_internal.h"
 
-#include "base/json.h"
+#include "base/json_reader.h"
 #include "base/json_writer.h"
 #include "catalog/tables/code.h"
 #include "coordinator/state/instances/requests.h"
@@ -60,11 +60,12 @@ static void copy_member(struct json_writer *json, struct slice object, const cha
 static void write_outcome(struct json_writer *json, uint64_t seq, msec time, uint32_t ref, bool failed,
                           struct slice value, struct slice types, struct slice detail)
 {
+	bool is_batch = detail.size != 0 && json_get_bool(detail, "batch");
 	entry_begin(json, seq, time, ref == 0 ? "cancel" : failed ? "failure" : "result");
 	if (ref != 0) {
 		json_write_uint(json, "ref", ref);
 		if (value.size != 0)
-			json_write_raw(json, failed ? "error" : "value", value);
+			json_write_raw(json, failed ? "error" : is_batch ? "entries" : "value", value);
 		else
 			json_write_bool(json, "kept", true);
 		if (types.size != 0 && !failed)
@@ -181,6 +182,26 @@ int journal_output(struct machine *machine, struct call *run, const struct code_
 	return record_result(machine, run, text_create(command->value), SLICE(""), command->kept, command->types);
 }
 
+int journal_describe_signal(struct machine *machine, const struct call *wait, uint64_t seq, struct json_writer *outcome,
+                            struct buffer *out_types)
+{
+	if (seq < wait->owner->code->is.moved_seq) /* It was sent to another build, so this one must not drop it. */
+		json_write_bool(outcome, "strict", true);
+	int code = types_read(machine, wait->owner, VALUE_SIGNAL, seq, out_types);
+	if (code == 0 && out_types->size != 0)
+		code = types_put(machine, wait->owner, VALUE_SIGNAL, seq, SLICE(""));
+	return code != 0 ? code : signal_received(machine, wait->owner, seq, wait->batch_max == 0, outcome);
+}
+
+int journal_batch(struct machine *machine, struct call *wait, struct text *take_signals)
+{
+	close_call(machine, wait, CALL_DONE, take_signals);
+	struct json_writer detail = begin_detail(machine);
+	json_write_uint(&detail, "step", wait->step);
+	json_write_bool(&detail, "batch", true);
+	return record(machine, wait->owner->code, "return", wait, &detail);
+}
+
 int journal_signal(struct machine *machine, struct call *wait, struct slice name, uint64_t seq, struct text *take_value)
 {
 	close_call(machine, wait, CALL_DONE, take_value);
@@ -188,14 +209,8 @@ int journal_signal(struct machine *machine, struct call *wait, struct slice name
 	json_write_uint(&detail, "step", wait->step);
 	if (wait->name.size == 0)
 		json_write_slice(&detail, "name", name);
-	if (seq < wait->owner->code->is.moved_seq) /* It was sent to another build, so this one must not drop it. */
-		json_write_bool(&detail, "strict", true);
 	struct buffer types = BUFFER_EMPTY;
-	int code = types_read(machine, wait->owner, VALUE_SIGNAL, seq, &types);
-	if (code == 0 && types.size != 0)
-		code = types_put(machine, wait->owner, VALUE_SIGNAL, seq, SLICE(""));
-	if (code == 0)
-		code = signal_received(machine, wait->owner, seq, &detail);
+	int code = journal_describe_signal(machine, wait, seq, &detail, &types);
 	if (code == 0)
 		code = record_value(machine, wait->owner->code, "return", wait, &detail, false, buffer_slice(&types));
 	buffer_finish(&types);
@@ -363,8 +378,10 @@ static bool add_row(void *context, const struct catalog_journal_row *row)
 		                 name_without_prefix(names_definition ? page->prefix : SLICE(""), row->name));
 		if (cancelled && row->step != 0)
 			json_write_bool(&page->json, "cancelled", true);
-		if (slice_is(row->kind, "signal") && row->detail.size != 0)
+		if (slice_is(row->kind, "signal") && row->detail.size != 0) {
 			copy_member(&page->json, row->detail, "accepts");
+			copy_member(&page->json, row->detail, "batch_max");
+		}
 		if (page->for_trial) {
 			copy_member(&page->json, row->detail, "draws");
 			write_given(&page->json, row);

@@ -37,7 +37,41 @@ static bool has_fired(const struct call *call)
 	       (call->kind == INSTANCE_CALL_SIGNAL || call->kind == INSTANCE_CALL_SLEEP);
 }
 
+static int peek(struct machine *machine, struct call *wait)
+{
+	return wait->batch_max != 0 ? batch_peek(machine, wait) : signal_peek(machine, wait);
+}
+
 /* --- recording --- */
+
+/* The other waits that matched the signal at `taken` now match the one after it. A batch has no single position, so
+ * with a batch on either side, the waits are looked up again. `taken` is 0 after a batch. */
+static int advance_waits(struct machine *machine, struct running *running, uint64_t taken)
+{
+	const struct call *first = NULL;
+	int code = 0;
+	for (struct call *call = running->calls; call != NULL && code == 0; call = call->next) {
+		if (!is_open_wait(call) || call->queued_seq == 0)
+			continue;
+		if (taken == 0 || call->batch_max != 0) {
+			code = peek(machine, call);
+		} else if (call->queued_seq == taken) {
+			if (first == NULL || wait_has_several_names(first) || wait_has_several_names(call))
+				code = signal_peek(machine, call);
+			else
+				call->queued_seq = first->queued_seq;
+			first = call;
+		}
+	}
+	return code;
+}
+
+static int give_batch(struct machine *machine, struct call *wait, uint64_t until)
+{
+	int code = batch_give(machine, wait,
+	                      wait->queued_seq != 0 && wait->queued_seq < until ? wait->queued_seq : until);
+	return code != 0 ? code : advance_waits(machine, wait->owner, 0);
+}
 
 static void list_first(struct call *wait, struct slice name)
 {
@@ -92,6 +126,8 @@ static int give_queued_signal(struct machine *machine, struct call *wait)
 
 static int give_timer(struct machine *machine, struct call *call)
 {
+	if (call->batch_max != 0)
+		return give_batch(machine, call, call->attempt != 0 ? call->attempt : NO_POSITION);
 	call->attempt = 0;
 	if (call->kind == INSTANCE_CALL_SLEEP)
 		return code_call_returned(machine, call, text_create(SLICE("null")), SLICE(""));
@@ -151,23 +187,6 @@ static int give_timers_before(struct machine *machine, struct code_state *state,
 	return code;
 }
 
-/* The other waits that matched the signal at `taken` now match the one after it. */
-static int advance_waits(struct machine *machine, struct running *running, uint64_t taken)
-{
-	const struct call *first = NULL;
-	int code = 0;
-	for (struct call *call = running->calls; call != NULL && code == 0; call = call->next) {
-		if (!is_open_wait(call) || call->queued_seq != taken)
-			continue;
-		if (first == NULL || wait_has_several_names(first) || wait_has_several_names(call))
-			code = signal_peek(machine, call);
-		else
-			call->queued_seq = first->queued_seq;
-		first = call;
-	}
-	return code;
-}
-
 int messages_deliver(struct machine *machine, struct code_state *state, uint64_t seen)
 {
 	if (!is_ordered(machine) || !state->may_hold_messages || state->is.last_message > state->is.answered)
@@ -180,6 +199,8 @@ int messages_deliver(struct machine *machine, struct code_state *state, uint64_t
 	int code = give_timers_before(machine, state, signal < cancel ? signal : cancel);
 	if (code != 0 || signal >= cancel || state->is.latest != latest || (signal > seen && !cancelling))
 		return code;
+	if (wait->batch_max != 0)
+		return give_batch(machine, wait, signal);
 	code = give_queued_signal(machine, wait);
 	return code != 0 ? code : advance_waits(machine, state->owner, signal);
 }
@@ -199,7 +220,7 @@ bool messages_precede_cancel(struct code_state *state)
 
 int message_look_up(struct machine *machine, struct call *wait)
 {
-	int code = signal_peek(machine, wait);
+	int code = peek(machine, wait);
 	if (code != 0 || wait->queued_seq == 0)
 		return code;
 	if (!is_ordered(machine))
@@ -216,7 +237,7 @@ int messages_load(struct machine *machine, struct code_state *state)
 	state->may_hold_messages = true;
 	for (struct call *call = state->owner->calls; call != NULL && code == 0; call = call->next) {
 		if (is_open_wait(call) && call->started_ms != 0)
-			code = signal_peek(machine, call);
+			code = peek(machine, call);
 	}
 	return code;
 }
@@ -238,7 +259,10 @@ int code_signal_arrived(struct machine *machine, struct call *wait, struct slice
 	struct code_state *state = wait->owner->code;
 	if (is_ordered(machine) && (state->is.latest != state->is.answered || state->is.cancel == CANCEL_PENDING))
 		return hold_signal(machine, wait, name, key, value);
-	int code = give_signal(machine, wait, name, machine->history_seq, text_create(value));
+	int code = wait->batch_max != 0 ? hold_signal(machine, wait, name, key, value)
+	                                : give_signal(machine, wait, name, machine->history_seq, text_create(value));
+	if (code == 0 && wait->batch_max != 0)
+		code = messages_deliver(machine, state, NO_POSITION);
 	return code != 0 ? code : code_continue(machine, state->owner);
 }
 

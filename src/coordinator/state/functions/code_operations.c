@@ -9,6 +9,7 @@
 #include "base/json.h"
 #include "base/json_writer.h"
 #include "base/traceparent.h"
+#include "coordinator/state/instances/listeners.h"
 #include "coordinator/state/instances/requests.h"
 #include "coordinator/state/instances/signals.h"
 #include "records/events.h"
@@ -258,6 +259,8 @@ static int begin_wait(struct machine *machine, struct call *call, const struct c
 	keep_args(machine, call, event.data != NULL ? signal_key(machine, command->key, &own) : command->key);
 	buffer_finish(&own);
 	int code = message_look_up(machine, call);
+	if (code == 0 && event.data != NULL)
+		code = listener_wait(machine, call);
 	if (code != 0 || call->state != CALL_RUNNING || command->ms < 0)
 		return code;
 	return operation_set_timer(machine, call, machine->now + command->ms);
@@ -302,6 +305,7 @@ int operation_open(struct machine *machine, struct running *running, const struc
 	int code = command->dropped ? signal_dropped(machine, running, command->name, why) : 0;
 	*ret_call = operation_create(machine, running, command->ref, command->op, command->name);
 	(*ret_call)->cleanup = command->cleanup;
+	(*ret_call)->batch_max = (uint32_t)command->batch_max;
 	(*ret_call)->takes_any_type = command->accepts.size == 0;
 	if (code == 0 && command->op == CODE_CALL)
 		code = types_put(machine, running, VALUE_ARGS, command->ref, command->args_types);
@@ -312,6 +316,8 @@ int operation_open(struct machine *machine, struct running *running, const struc
 		json_write_slice(&detail, "value_type", command->value_type);
 	if (command->accepts.size != 0)
 		json_write_raw(&detail, "accepts", command->accepts);
+	if (command->batch_max != 0)
+		json_write_int(&detail, "batch_max", command->batch_max);
 	if (command->draws != 0)
 		json_write_int(&detail, "draws", command->draws);
 	json_end_object(&detail);

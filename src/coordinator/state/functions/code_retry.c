@@ -7,6 +7,7 @@
 #include "base/json_reader.h"
 #include "catalog/tables/code.h"
 #include "coordinator/state/instances/chunks.h"
+#include "coordinator/state/instances/listeners.h"
 
 #include <inttypes.h>
 
@@ -212,6 +213,7 @@ static int reopen(struct machine *machine, struct running *running, struct arena
 	bool resumed = false;
 	struct call *call = operation_create(machine, running, row->ref, operation_of_kind(row->kind), row->process);
 	struct error why;
+	call->batch_max = row->batch_max;
 	if (operation_was_denied(machine, row)) {
 		call->args = text_create(row->args);
 		error_set(&why, ERR_DENIED,
@@ -335,6 +337,8 @@ int code_resume(struct machine *machine, struct running *running, struct error *
 		code = chunks_expect_repeats(machine, running->id, state->is.answered);
 	if (code == 0 && !running->retry_recorded)
 		code = history(machine, running->id, "retried", 0, SLICE("{}"));
+	if (code == 0)
+		code = listeners_resume(machine, running);
 	code = code != 0 ? code_catalog_error(machine, code, error)
 	                 : reopen_all(machine, running, buffer_slice(&refs), error);
 	buffer_finish(&refs);

@@ -16,7 +16,6 @@
 #include <inttypes.h>
 
 #define DENIED_ARGS "\"denied\""
-#define DENIED_KEY "\"clusterd:denied\"" /* A wait has its key in place of arguments, and "denied" is a likely key. */
 
 struct slice scope_of_answer(const struct machine *machine, struct slice metadata)
 {

@@ -47,16 +47,38 @@ static void append_name(const struct catalog_call *row, struct buffer *out)
 		json_unquote(out, json_at(row->args, 0));
 }
 
+static int requeue_batch(struct machine *machine, struct running *running, const struct catalog_call *row,
+                         struct slice key)
+{
+	int code = 0;
+	JSON_EACH (signal, row->result) {
+		uint64_t seq = (uint64_t)json_get_number(signal, "seq");
+		struct slice types = SLICE("");
+		json_member(signal, SLICE("types"), &types);
+		if (code == 0)
+			code = catalog_signal_push(machine->catalog, running->id, row->process, key, seq,
+			                           json_get(signal, "value"));
+		if (code == 0)
+			code = types_put(machine, running, VALUE_SIGNAL, seq, types);
+		if (code == 0)
+			code = signal_given_back(machine, running, seq);
+	}
+	return code;
+}
+
 static int requeue(struct machine *machine, struct running *running, const struct catalog_call *row, struct slice name)
 {
 	struct buffer own = BUFFER_EMPTY;
 	struct slice key = row->process.size != 0 ? signal_key(machine, row->args, &own) : SLICE("null");
-	int code = catalog_signal_push(machine->catalog, running->id, name, key, row->attempt, row->result);
+	int code = row->batch_max != 0
+	                   ? requeue_batch(machine, running, row, key)
+	                   : catalog_signal_push(machine->catalog, running->id, name, key, row->attempt, row->result);
 	buffer_finish(&own);
 	running->has_no_signals = false;
-	if (code == 0)
-		code = types_copy(machine, (struct value_place){running->id, VALUE_RESULT, row->ref}, running,
-		                  VALUE_SIGNAL, row->attempt);
+	if (code != 0 || row->batch_max != 0)
+		return code;
+	code = types_copy(machine, (struct value_place){running->id, VALUE_RESULT, row->ref}, running, VALUE_SIGNAL,
+	                  row->attempt);
 	return code != 0 ? code : signal_given_back(machine, running, row->attempt);
 }
 
@@ -88,12 +110,22 @@ int wait_give_back(struct machine *machine, struct running *running, const struc
 	wait->args = text_create(row->args);
 	wait->called_ms = row->called_ms;
 	wait->attempt = row->attempt;
+	wait->batch_max = row->batch_max;
 	append_name(row, &name);
 	int code = call_cancel(machine, wait);
 	if (code == 0 && (code = requeue(machine, running, row, buffer_slice(&name))) == 0 &&
 	    (code = operation_record_cancelled(machine, wait)) == 0)
 		code = offer_to_waits(machine, running, buffer_slice(&name));
 	buffer_finish(&name);
+	return code;
+}
+
+static int drop_all(struct machine *machine, struct running *running, const struct catalog_call *row, struct slice name,
+                    const char *why)
+{
+	int code = 0;
+	for (size_t count = row->batch_max != 0 ? json_count(row->result) : 1; count > 0 && code == 0; count--)
+		code = signal_dropped(machine, running, name, why);
 	return code;
 }
 
@@ -109,8 +141,8 @@ static int return_unread(struct machine *machine, struct running *running, const
 	if (code != 0 || row->attempt < first_seq || returned_by == row->ref)
 		return code;
 	if (returned_by != 0)
-		return signal_dropped(machine, running, name,
-		                      "two waits have taken it, and the function has read neither");
+		return drop_all(machine, running, row, name,
+		                "two waits have taken it, and the function has read neither");
 	code = history_format(machine, running->id, "signal_returned", row->ref, "{\"signal\":%" PRIu64 "}",
 	                      row->attempt);
 	if (code == 0)
@@ -118,18 +150,24 @@ static int return_unread(struct machine *machine, struct running *running, const
 	return code != 0 ? code : offer_to_waits(machine, running, name);
 }
 
-int wait_unread(struct machine *machine, struct running *running, uint32_t ref, bool drops)
+int wait_unread(struct machine *machine, struct running *running, const struct code_command *command)
 {
+	uint32_t ref = command->ref;
 	struct arena arena = {0};
 	struct buffer name = BUFFER_EMPTY;
 	struct catalog_call row;
 	int code = operation_read(machine, &arena, running->id, ref, &row);
 	if (code == 0 && ref >= running->code->is.first_ref && has_signal(&row)) {
 		append_name(&row, &name);
-		code = drops ? signal_dropped(machine, running, buffer_slice(&name),
-		                              "it went to a task whose result the function has not read, such as the "
-		                              "loser of a race; await that task, or race the wait itself")
-		             : return_unread(machine, running, &row, buffer_slice(&name));
+		if (command->is_misfit)
+			code = signal_dropped(machine, running, buffer_slice(&name),
+			                      "it did not fit the type of its wait");
+		else if (command->dropped)
+			code = drop_all(machine, running, &row, buffer_slice(&name),
+			                "it went to a task whose result the function has not read, such as the "
+			                "loser of a race; await that task, or race the wait itself");
+		else
+			code = return_unread(machine, running, &row, buffer_slice(&name));
 	}
 	buffer_finish(&name);
 	arena_finish(&arena);

@@ -27,6 +27,10 @@ static inline bool call_run_limits(const struct call *call, struct run_limits *r
 	       run_limits_read(call->process, call->name, text_slice(call->args), ret_limits);
 }
 
+/* The calls of a workflow with `limit_by` take turns by that value, unless limits of their own divide them. This returns a
+ * hash of the value, or 0 for any other workflow. `call` may be NULL. */
+uint64_t call_tenant(const struct machine *machine, const struct call *call);
+
 static inline struct slice machine_call_arguments(const struct machine *machine, uint64_t instance, uint32_t ref)
 {
 	const struct call *call = machine_call(machine, instance, ref);

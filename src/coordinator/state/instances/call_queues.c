@@ -15,7 +15,8 @@
 
 #include <assert.h>
 
-#define WORK_AT_ONCE 16 /* instances */
+#define WORK_AT_ONCE 16            /* instances */
+#define BY_TENANT "(flow control)" /* A queue has this as its `limit_by` if its lanes are values of call_tenant. */
 
 static const char *const state_names[] = {"active", "ready", "held", "backoff"};
 
@@ -78,12 +79,17 @@ static const struct process_settings *lane_settings(struct machine *machine, con
 	return has_lanes ? &machine_limiting_version(machine, process)->settings : &none;
 }
 
+static bool is_outdated(struct machine *machine, const struct call_queue *queue)
+{
+	const struct process_settings *limits = lane_settings(machine, queue->process, queue->state);
+	struct slice limit_by = text_slice(queue->limit_by);
+	return slice_is(limit_by, BY_TENANT) ? settings_have_limits(limits) : !slice_equal(limit_by, limits->limit_by);
+}
+
 static const struct call_queue *find_outdated(struct machine *machine)
 {
 	const struct call_queue *queue = machine->queues.all;
-	while (queue != NULL &&
-	       (queue->calls == 0 || slice_equal(text_slice(queue->limit_by),
-	                                         lane_settings(machine, queue->process, queue->state)->limit_by)))
+	while (queue != NULL && (queue->calls == 0 || !is_outdated(machine, queue)))
 		queue = queue->hh.next;
 	return queue;
 }
@@ -205,6 +211,9 @@ static struct call_queue *queue_of(struct machine *machine, const struct call *c
 	const struct process_settings *limits = lane_settings(machine, call->process, state);
 	struct run_limits run;
 	bool is_limited_run = state == CALLS_READY && call_run_limits(call, &run);
+	bool takes_turns = state == CALLS_READY && !is_limited_run && !settings_have_limits(limits);
+	uint64_t tenant = takes_turns ? call_tenant(machine, call) : 0;
+	row.limit_by = tenant != 0 ? SLICE(BY_TENANT) : limits->limit_by;
 	uint64_t trouble = trouble_of(call);
 	const uint64_t traits[] = {
 		state,
@@ -221,7 +230,7 @@ static struct call_queue *queue_of(struct machine *machine, const struct call *c
 		owner->build != NULL && instance_is_pinned(owner, build_find(machine, owner->build)),
 		owner->refused_build,
 		owner->move_to,
-		limit_hash(0, limits->limit_by),
+		limit_hash(0, row.limit_by),
 	};
 	uint64_t hash = limit_hash(0, call->process->name);
 	for (size_t i = 0; i < sizeof traits / sizeof *traits; i++) {
@@ -232,9 +241,8 @@ static struct call_queue *queue_of(struct machine *machine, const struct call *c
 	row.process = call->process->name;
 	row.version = call->process->version;
 	row.priority = owner->priority;
-	row.limit_by = limits->limit_by;
 	row.troubled = trouble != 0 && !owner->paused;
-	*ret_lane = is_limited_run ? run.value : limit_value(limits, text_slice(call->args));
+	*ret_lane = is_limited_run ? run.value : tenant != 0 ? tenant : limit_value(limits, text_slice(call->args));
 	return need_queue(machine, &row);
 }
 

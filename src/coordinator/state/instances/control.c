@@ -289,12 +289,18 @@ int attempt_record(struct machine *machine, struct call *call, const Log__Assign
 	if (machine->version >= FEATURE_LIMIT_BY)
 		settings = &machine_limiting_version(machine, call->process)->settings;
 	struct run_limits run;
+	struct slice member;
 	int code = 0;
 	if (call_run_limits(call, &run) && run.settings.rate_count != 0)
 		code = catalog_rate_add(machine->catalog, slice_of(run.group), run.value, machine->now,
 		                        run.settings.rate_period);
 	else if (settings->rate_count != 0)
-		code = catalog_rate_add(machine->catalog, call->name, limit_value(settings, text_slice(call->args)),
+		/* In the logs of earlier versions, a `limit_by` with a dot is not a path. */
+		code = catalog_rate_add(machine->catalog, call->name,
+		                        machine->version >= FEATURE_START_RULES ||
+		                                        json_member(text_slice(call->args), settings->limit_by, &member)
+		                                ? limit_value(settings, text_slice(call->args))
+		                                : 0,
 		                        machine->now, settings->rate_period);
 	/* While the call backs off, it is the new attempt that is lost: a late failure of its predecessor overtook it. */
 	bool replaces = call->state == CALL_RUNNING && !assignment->after_refusal;

@@ -13,6 +13,7 @@
 #include "catalog/tables/control.h"
 #include "catalog/tables/declared_queues.h"
 #include "coordinator/limit_value.h"
+#include "coordinator/state/instances/call_limits.h"
 #include "coordinator/state/instances/starts.h"
 #include "workflow/compiler/operation.h"
 
@@ -41,7 +42,7 @@ void declared_queue_name(const struct start_rules *rules, struct slice workflow,
 	struct buffer canonical = BUFFER_EMPTY;
 	struct slice value = SLICE("\"\"");
 	if (rules->limits.limit_by.size != 0)
-		json_member(args, rules->limits.limit_by, &value);
+		limit_by_find(rules->limits.limit_by, args, &value);
 	operation_canonical(value, &canonical);
 	struct slice shown = buffer_slice(&canonical);
 	if (json_kind(shown) == JSON_STRING)
@@ -71,6 +72,13 @@ const struct start_rules *declared_queue_rules(const struct machine *machine, st
 	while (workflow != NULL && !has_flow(workflow))
 		workflow = workflow->version > 1 ? registry_find(machine->registry, name, workflow->version - 1) : NULL;
 	return workflow != NULL ? workflow->rules : NULL;
+}
+
+uint64_t call_tenant(const struct machine *machine, const struct call *call)
+{
+	const struct text *queue = call != NULL ? call->owner->queue : NULL;
+	const struct start_rules *rules = queue != NULL ? declared_queue_rules(machine, text_slice(queue)) : NULL;
+	return rules != NULL && rules->limits.limit_by.size != 0 ? limit_hash(0, text_slice(queue)) : 0;
 }
 
 int declared_queue_announce(struct machine *machine, const struct running *running)

@@ -1,18 +1,20 @@
 /* An event becomes a start for each workflow that declares it, and a signal for each open wait with its name and key. One
- * command does all of that, and it finds and checks every receiver before it changes anything. Nothing else is stored
- * about an event, so a wait that opens later does not get it. */
+ * command does all of that, and it finds and checks every receiver before it changes anything. The listeners without
+ * an open wait (listeners.h) get a signal too, as far as the limits of an event leave room for them. */
 #include "coordinator/state/instances/emitting.h"
 
-#include "base/json.h"
+#include "base/json_reader.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "catalog/tables/event_waits.h"
 #include "catalog/tables/replay.h"
 #include "coordinator/state/functions/code_internal.h"
 #include "coordinator/state/instances/flow_control.h"
+#include "coordinator/state/instances/listeners.h"
 #include "coordinator/state/instances/signals.h"
 #include "coordinator/state/jobs/job_builds.h"
 #include "records/events.h"
+#include "workflow/code/declaration.h"
 #include "workflow/code/start_rules.h"
 
 #define EVENT_LABEL "clusterd/event"
@@ -30,10 +32,17 @@ struct emission {
 	size_t subscriber_count, subscriber_capacity;
 	uint64_t *waits; /* This has the instance of each wait. */
 	size_t wait_count;
+	uint64_t *listeners;
 	uint32_t started, woken;
+	int code; /* The catalog's failure while the subscribers are listed. */
 };
 
-/* A workflow that the current build of its job has dropped gets no more events. */
+static struct event_address address_of(const struct emission *event)
+{
+	return (struct event_address){event->prefix, buffer_slice(&event->signal), event->key};
+}
+
+/* A workflow that its program, or the current build of its job, has dropped gets no more events. */
 static void note_subscriber(void *context, const struct definition *workflow)
 {
 	struct emission *event = context;
@@ -43,7 +52,9 @@ static void note_subscriber(void *context, const struct definition *workflow)
 	if (!declares || !slice_equal(name_prefix(workflow->name), event->prefix))
 		return;
 	const struct build_name *owner = machine_name_owner(event->machine, workflow->name);
-	if (owner != NULL && owner->build->state == BUILD_OLD)
+	int dropped = catalog_subscriber_dropped(event->machine->catalog, workflow->name);
+	event->code = dropped < 0 ? dropped : event->code;
+	if (dropped != 0 || (owner != NULL && owner->build->state == BUILD_OLD))
 		return;
 	mem_grow(event->subscribers, event->subscriber_capacity, event->subscriber_count + 1);
 	event->subscribers[event->subscriber_count++].workflow = workflow;
@@ -61,20 +72,37 @@ static int find_receivers(struct emission *event)
 	buffer_format(&event->labels, "{\"" EVENT_LABEL "\":\"%.*s\"}", SLICE_ARGS(event->name));
 	registry_each_newest(event->machine->registry, note_subscriber, event);
 	event->waits = mem_array(EVENT_RECEIVERS_MAX + 1, sizeof *event->waits);
-	int count = machine_flush_calls(event->machine);
+	event->listeners = mem_array(EVENT_RECEIVERS_MAX + 1, sizeof *event->listeners);
+	int count = event->code != 0 ? event->code : machine_flush_calls(event->machine);
 	if (count == 0)
-		count = catalog_event_waits(event->machine->catalog, event->prefix, buffer_slice(&event->signal),
-		                            event->key, EVENT_RECEIVERS_MAX + 1, event->waits);
+		count = catalog_event_waits(event->machine->catalog, address_of(event), EVENT_RECEIVERS_MAX + 1,
+		                            event->waits);
 	event->wait_count = count > 0 ? (size_t)count : 0;
 	return count < 0 ? count : 0;
 }
 
-static int prepare_start(struct emission *event, const struct definition *workflow, struct instance_origin *ret_origin,
-                         struct error *why)
+/* The instance has begun, so that it can be retried like any other. It takes no turn in the workflow's queue. */
+static int start_failed(struct machine *machine, const struct instance_origin *origin, struct error *why)
 {
-	int code = start_rules_select_args(event->machine->version, workflow, buffer_slice(&event->offered),
-	                                   &event->args, why);
-	*ret_origin = (struct instance_origin){
+	struct running *running;
+	error_prefix(why, "type: the event does not fit %.*s", SLICE_ARGS(name_short(origin->workflow->name)));
+	int code = instance_insert(machine, origin, &running);
+	if (code == 0)
+		code = running_begin(machine, running);
+	if (code != 0 || running->finished)
+		return code;
+	return running_finish(machine, running, "failed", "failed", NULL, text_create(slice_of(why->text)));
+}
+
+/* A workflow that the event does not fit gets a failed instance, so that it neither loses the event nor stops others. */
+static int start(struct emission *event, const struct definition *workflow)
+{
+	struct machine *machine = event->machine;
+	struct error why;
+	bool started = true;
+	bool fits = start_rules_select_args(machine->version, workflow, buffer_slice(&event->offered), &event->args,
+	                                    &why) == 0;
+	struct instance_origin origin = {
 		.workflow = workflow,
 		.args = buffer_slice(&event->args),
 		.args_types = to_slice(event->command->emit->args_types),
@@ -82,18 +110,17 @@ static int prepare_start(struct emission *event, const struct definition *workfl
 		.traceparent = to_slice(event->command->traceparent),
 		.labels = buffer_slice(&event->labels),
 	};
-	if (code == 0)
-		code = value_check_size(event->machine, "the arguments", ret_origin->args, why);
-	if (code == 0)
-		code = flow_check(event->machine, ret_origin, NULL, why);
-	return code != 0 ? error_prefix(why, "the event cannot start %.*s", SLICE_ARGS(workflow->name)) : 0;
+	fits = fits && value_check_size(machine, "the arguments", origin.args, &why) == 0 &&
+	       flow_check(machine, &origin, NULL, &why) == 0;
+	int code = fits ? flow_start(machine, &origin, &started) : start_failed(machine, &origin, &why);
+	event->started += started;
+	return code;
 }
 
 static int check_receivers(struct emission *event, struct error *why)
 {
 	const Log__Emit *body = event->command->emit;
 	size_t count = event->subscriber_count + event->wait_count;
-	struct instance_origin unused;
 	if (count > EVENT_RECEIVERS_MAX)
 		return error_set(why, ERR_LIMIT,
 		                 "the event has more than %d receivers, so it was not emitted; divide the waits among "
@@ -105,10 +132,7 @@ static int check_receivers(struct emission *event, struct error *why)
 			"the %zu receivers of the event would get more than %u MiB in all, so it was not emitted; "
 			"send a smaller value",
 			count, EVENT_BYTES_MAX >> 20);
-	int code = 0;
-	for (size_t i = 0; i < event->subscriber_count && code == 0; i++)
-		code = prepare_start(event, event->subscribers[i].workflow, &unused, why);
-	return code;
+	return 0;
 }
 
 /* Counts the waits of an instance that still need a value. One whose timeout has fired needs none, and each earlier event
@@ -131,22 +155,28 @@ static int count_unserved(const struct emission *event, const struct running *ru
 	return more < 0 ? more : open - queued;
 }
 
+/* Each open wait of the instance gets the event. If none needs it, the instance keeps one copy. */
 static int wake(struct emission *event, uint64_t id, struct error *error)
 {
 	const Log__Emit *body = event->command->emit;
-	const Log__Entry signal = LOG_ENTRY(BODY_SIGNAL(.instance = id, .name = to_bytes(buffer_slice(&event->signal)),
-	                                                .key = to_bytes(event->key), .value = body->value,
-	                                                .types = body->types),
-	                                    .traceparent = event->command->traceparent);
+	Log__Entry signal = LOG_ENTRY(BODY_SIGNAL(.instance = id, .name = to_bytes(buffer_slice(&event->signal)),
+	                                          .key = to_bytes(event->key), .value = body->value,
+	                                          .types = body->types),
+	                              .traceparent = event->command->traceparent);
 	struct running *running;
 	int code = machine_load(event->machine, id, &running, error);
 	if (code != 0 || running == NULL || !runs_code(running))
 		return code;
 	int count = count_unserved(event, running);
+	bool keeps = count == 0;
+	if (keeps) {
+		count = listener_has_room(event->machine, id, address_of(event), body->value.len);
+		signal.traceparent.len = 0; /* A trace context would count against the instance's open requests. */
+	}
 	for (int i = 0; i < count && code == 0; i++) {
 		struct answer answer = {0};
 		code = apply_signal(event->machine, &signal, FROM_CLIENT, &answer, error);
-		event->woken += answer.code == 0;
+		event->woken += answer.code == 0 && !keeps;
 		text_release(answer.text);
 	}
 	return count < 0 ? code_catalog_error(event->machine, count, error) : code;
@@ -154,19 +184,20 @@ static int wake(struct emission *event, uint64_t id, struct error *error)
 
 static int deliver(struct emission *event, struct error *error)
 {
-	int code = 0;
+	const Log__Emit *body = event->command->emit;
+	size_t room = EVENT_BYTES_MAX / (body->value.len + body->types.len);
+	room = (room < EVENT_RECEIVERS_MAX ? room : EVENT_RECEIVERS_MAX) - event->subscriber_count - event->wait_count;
+	int count = catalog_listeners_choose(event->machine->catalog, address_of(event), (uint32_t)room,
+	                                     event->listeners);
+	int code = code_catalog_error(event->machine, count < 0 ? count : 0, error);
+	for (int i = 0; i < count && code == 0; i++)
+		code = wake(event, event->listeners[i], error);
 	for (size_t i = 0; i < event->wait_count && code == 0; i++) {
 		if (i == 0 || event->waits[i] != event->waits[i - 1])
 			code = wake(event, event->waits[i], error);
 	}
-	for (size_t i = 0; i < event->subscriber_count && code == 0; i++) {
-		struct instance_origin origin;
-		bool started = false;
-		code = prepare_start(event, event->subscribers[i].workflow, &origin, error);
-		if (code == 0)
-			code = code_catalog_error(event->machine, flow_start(event->machine, &origin, &started), error);
-		event->started += started;
-	}
+	for (size_t i = 0; i < event->subscriber_count && code == 0; i++)
+		code = code_catalog_error(event->machine, start(event, event->subscribers[i].workflow), error);
 	return code;
 }
 
@@ -207,5 +238,31 @@ int apply_emit(struct machine *machine, const Log__Entry *command, struct answer
 		buffer_finish(buffers[i]);
 	mem_free(event.subscribers);
 	mem_free(event.waits);
+	mem_free(event.listeners);
+	return code;
+}
+
+int subscribers_follow(struct machine *machine, const Log__Entry *command, const struct registration *registration)
+{
+	const Log__Register *body = command->register_;
+	struct buffer program = BUFFER_EMPTY, text = BUFFER_EMPTY;
+	if (machine->version < FEATURE_START_RULES || body->n_files != 1 ||
+	    !slice_is(to_slice(body->files[0]->path), DECLARATION_PATH))
+		return 0;
+	struct slice rest = slice_of(json_get_text(json_trim(to_slice(body->files[0]->text)), "program", &text));
+	struct slice name = {rest.data, strcspn(rest.data, "@")};
+	struct slice run = {rest.data + name.size, rest.size - name.size};
+	if (name.size != 0)
+		buffer_format(&program, "%.*s%.*s", SLICE_ARGS(to_slice(command->prefix)), SLICE_ARGS(name));
+	int code = name.size != 0 ? catalog_subscribers_drop(machine->catalog, buffer_slice(&program), run) : 0;
+	for (uint32_t i = 0; i < registration->count && code == 0; i++) {
+		const struct definition *workflow = registration->entries[i].definition;
+		while (workflow->newer != NULL)
+			workflow = workflow->newer;
+		if (workflow->rules != NULL && workflow->rules->event_count != 0)
+			code = catalog_subscriber_put(machine->catalog, workflow->name, buffer_slice(&program), run);
+	}
+	buffer_finish(&program);
+	buffer_finish(&text);
 	return code;
 }

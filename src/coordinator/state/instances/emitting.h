@@ -6,5 +6,8 @@
 
 /* The text of the answer is a refusal, after which nothing has changed, or else {"started": N, "woken": N}. */
 int apply_emit(struct machine *machine, const Log__Entry *command, struct answer *ret_answer, struct error *error);
+/* A declaration with the member `program`, which is NAME or NAME@RUN, replaces the subscriptions of that program. Those
+ * that the same run has declared stay. Returns the catalog's code. */
+int subscribers_follow(struct machine *machine, const Log__Entry *command, const struct registration *registration);
 
 #endif

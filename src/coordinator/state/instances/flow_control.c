@@ -42,7 +42,7 @@ int flow_check(const struct machine *machine, const struct instance_origin *orig
 			why, ERR_INVALID,
 			"%.*s declares a debounce, so its start cannot have a time, a delay or its own debounce",
 			SLICE_ARGS(name));
-	if (rules->limits.limit_by.size != 0 && !json_member(origin->args, rules->limits.limit_by, &value))
+	if (rules->limits.limit_by.size != 0 && !limit_by_find(rules->limits.limit_by, origin->args, &value))
 		return error_set(why, ERR_TYPE, "the argument has no member \"%.*s\", which `limit_by` names",
 		                 SLICE_ARGS(rules->limits.limit_by));
 	if (parent != NULL && parent->queue != NULL && rules->limits.concurrency != 0 &&

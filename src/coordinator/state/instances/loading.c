@@ -215,6 +215,7 @@ static int call_flush(struct machine *machine, const struct call *call)
 		.lost = call->lost,
 		.earlier = call->earlier,
 		.crashes = call->crashes,
+		.batch_max = call->batch_max,
 		.attempt = call->attempt,
 		.node = optional(call->node),
 		.step = call->step,
@@ -361,6 +362,7 @@ static int call_loaded(void *context, const struct catalog_call *row)
 	call->lost = row->lost;
 	call->earlier = row->earlier;
 	call->crashes = row->crashes;
+	call->batch_max = row->batch_max;
 	call->attempt = row->attempt;
 	call->called_ms = row->called_ms;
 	call->started_ms = row->started_ms;

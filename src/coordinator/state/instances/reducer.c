@@ -671,7 +671,8 @@ int apply_signal(struct machine *machine, const Log__Entry *command, struct sign
 	else if (runs_code(running))
 		code = code_signal_arrived(machine, call, to_slice(command->signal->name), key,
 		                           to_slice(command->signal->value));
-	if (code == 0 && call == NULL && runs_code(running) && !running->failing && slice_is(key, "null"))
+	if (code == 0 && call == NULL && runs_code(running) && !running->failing && slice_is(key, "null") &&
+	    !signal_is_event(machine, name))
 		code = code_signal_unmatched(machine, running);
 	buffer_finish(&own);
 	if (call == NULL || runs_code(running))
@@ -679,7 +680,7 @@ int apply_signal(struct machine *machine, const Log__Entry *command, struct sign
 	code = running_need_engine(machine, running, error);
 	if (code != 0)
 		return code;
-	code = signal_received(machine, running, machine->history_seq, NULL);
+	code = signal_received(machine, running, machine->history_seq, false, NULL);
 	if (code == 0)
 		code = call_return(machine, call, text_create(to_slice(command->signal->value)), SLICE(""));
 	if (code != 0)

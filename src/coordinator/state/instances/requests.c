@@ -3,7 +3,7 @@
  *
  *   pending, not received   The signal is in the instance's queue.
  *   pending, received       A wait has taken it. A function that cancels that wait unseen gives it back.
- *   replied, refused        The function has replied. A .flow workflow replies null when it takes the signal.
+ *   replied, refused        The function has replied. A .flow workflow and a batch reply null when they take the signal.
  *   unanswered              The instance has ended or restarted first.
  *
  * The last three are final, which is why a request has exactly one reply. When an instance ends, a request that it has
@@ -222,11 +222,11 @@ static int fail_with(struct machine *machine, struct running *running, struct ca
 
 /* --- receiving --- */
 
-static int receive(struct machine *machine, struct running *running, struct catalog_request *row,
+static int receive(struct machine *machine, struct running *running, struct catalog_request *row, bool may_reply,
                    struct json_writer *outcome)
 {
 	row->received = true;
-	if (row->wants_reply && !runs_code(running))
+	if (row->wants_reply && !may_reply)
 		return reply_with(machine, running, row, SLICE("null"));
 	if (row->wants_reply) {
 		json_write_uint(outcome, "request", row->id);
@@ -239,7 +239,8 @@ static int receive(struct machine *machine, struct running *running, struct cata
 	return catalog_request_update(machine->catalog, row);
 }
 
-int signal_received(struct machine *machine, struct running *running, uint64_t seq, struct json_writer *outcome)
+int signal_received(struct machine *machine, struct running *running, uint64_t seq, bool may_reply,
+                    struct json_writer *outcome)
 {
 	struct arena arena = {0};
 	struct catalog_request row = {0};
@@ -247,7 +248,7 @@ int signal_received(struct machine *machine, struct running *running, uint64_t s
 	if (code == 0 && running->open_requests != 0)
 		code = catalog_request_of_signal(machine->catalog, running->id, seq, &arena, &row);
 	if (code == 0 && row.id != 0 && row.finished_ms == 0)
-		code = receive(machine, running, &row, outcome);
+		code = receive(machine, running, &row, may_reply, outcome);
 	arena_finish(&arena);
 	return code;
 }
@@ -259,7 +260,7 @@ int signal_taking(struct machine *machine, const struct call *wait, struct slice
 	int code = runs_code(running) ? 0 : load_open_count(machine, running);
 	if (code == 0 && !runs_code(running) && running->open_requests != 0)
 		code = catalog_signal_peek(machine->catalog, running->id, wait->name, key, &seq);
-	return code != 0 || seq == 0 ? code : signal_received(machine, running, seq, NULL);
+	return code != 0 || seq == 0 ? code : signal_received(machine, running, seq, false, NULL);
 }
 
 int signal_given_back(struct machine *machine, struct running *running, uint64_t seq)

@@ -33,8 +33,10 @@ struct slice requests_begin(struct machine *machine, struct running *running, st
  * `key` is in the form of signal_key. */
 int signal_record(struct machine *machine, struct running *running, const Log__Entry *command,
                   struct signal_source source, struct slice key, struct answer *ret_answer);
-/* A wait has taken the signal at `seq`. For a function, writes the members that its outcome gains to `outcome`. */
-int signal_received(struct machine *machine, struct running *running, uint64_t seq, struct json_writer *outcome);
+/* A wait has taken the signal at `seq`. For a function, writes the members that its outcome gains to `outcome`. Unless
+ * the workflow `may_reply` by itself, a request gets the reply null. */
+int signal_received(struct machine *machine, struct running *running, uint64_t seq, bool may_reply,
+                    struct json_writer *outcome);
 /* The same for the signal that the wait of a .flow workflow is about to take from the queue, if there is one. */
 int signal_taking(struct machine *machine, const struct call *wait, struct slice key);
 int signal_given_back(struct machine *machine, struct running *running, uint64_t seq);

@@ -7,6 +7,7 @@
 #include "catalog/tables/replay.h"
 #include "coordinator/state/functions/code_hooks.h"
 #include "coordinator/state/internal.h"
+#include "records/events.h"
 #include "workflow/types/encoded_value.h"
 #include "workflow/types/sent_values.h"
 #include "workflow/types/number.h"
@@ -99,16 +100,20 @@ int signal_accept(const struct machine *machine, const struct definition *workfl
 	return code != 0 ? error_prefix(error, "signal \"%.*s\"", SLICE_ARGS(name)) : 0;
 }
 
+int signal_queue_is_full(struct machine *machine, uint64_t instance, struct slice name, struct slice key, size_t size)
+{
+	return catalog_signals_exceed(machine->catalog, instance, name, key, LINK_SIGNALS_MAX - 1,
+	                              size < LINK_SIGNAL_BYTES_MAX ? LINK_SIGNAL_BYTES_MAX - size : 0);
+}
+
 int signal_check_room(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
 	struct buffer own = BUFFER_EMPTY;
-	size_t size = command->signal->value.len;
 	if (!command->signal->by_link)
 		return 0;
-	int full = catalog_signals_exceed(machine->catalog, command->signal->instance, to_slice(command->signal->name),
-	                                  signal_key(machine, to_slice(command->signal->key), &own),
-	                                  LINK_SIGNALS_MAX - 1,
-	                                  size < LINK_SIGNAL_BYTES_MAX ? LINK_SIGNAL_BYTES_MAX - size : 0);
+	int full = signal_queue_is_full(machine, command->signal->instance, to_slice(command->signal->name),
+	                                signal_key(machine, to_slice(command->signal->key), &own),
+	                                command->signal->value.len);
 	buffer_finish(&own);
 	if (full == 1)
 		*ret_answer = answer_error(
@@ -224,6 +229,11 @@ struct slice signal_stored_key(struct machine *machine, const struct call *wait,
 	    catalog_signal_peek(machine->catalog, wait->owner->id, wait->name, written, &seq) == 0 && seq != 0)
 		return written;
 	return key;
+}
+
+bool signal_is_event(const struct machine *machine, struct slice name)
+{
+	return machine->version >= FEATURE_START_RULES && event_of_signal(name).data != NULL;
 }
 
 bool wait_has_several_names(const struct call *wait)

@@ -4,7 +4,8 @@
 
 #include "coordinator/state/machine.h"
 
-/* What may be queued under one name and key after a link has sent its signal. Any single value fits. */
+/* What may be queued under one name and key after a link has sent its signal, or an instance has kept an event. Any single
+ * value fits. */
 #define LINK_SIGNALS_MAX 1000
 #define LINK_SIGNAL_BYTES_MAX (8u << 20)
 
@@ -16,6 +17,8 @@ const struct signal_type *signal_find(const struct definition *workflow, struct 
 int signal_accept(const struct machine *machine, const struct definition *workflow, struct slice name, struct slice key,
                   struct slice value, struct buffer *out_key, struct buffer *out_value, struct error *error);
 
+/* Returns 1 if a further value of this size would exceed those limits, or else 0 or the catalog's code. */
+int signal_queue_is_full(struct machine *machine, uint64_t instance, struct slice name, struct slice key, size_t size);
 /* Refuses the command in `ret_answer` if it comes from a link, and would exceed those limits. Returns the catalog's code. */
 int signal_check_room(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
 
@@ -23,6 +26,9 @@ int signal_check_room(struct machine *machine, const Log__Entry *command, struct
 struct slice signal_key(const struct machine *machine, struct slice json, struct buffer *own);
 /* The key under which the catalog has the next signal for a wait, if it has any. */
 struct slice signal_stored_key(struct machine *machine, const struct call *wait, struct buffer *own);
+
+/* Whether a signal with this name carries an event. */
+bool signal_is_event(const struct machine *machine, struct slice name);
 
 /* A function's wait for several names has an empty name and no key. Its `args` are the names, as a JSON array. */
 bool wait_has_several_names(const struct call *wait);

@@ -2,11 +2,13 @@
 #include "coordinator/state/instances/unhandled.h"
 
 #include "base/json_reader.h"
+#include "catalog/tables/event_waits.h"
 #include "catalog/tables/forks.h"
 #include "coordinator/state/functions/code_internal.h"
 #include "coordinator/state/instances/requests.h"
 #include "coordinator/state/instances/signals.h"
 #include "coordinator/state/instances/types.h"
+#include "records/events.h"
 
 #define VALUE_SHOWN_MAX 4096 /* The table `signal` has a larger value. */
 
@@ -90,15 +92,19 @@ int unhandled_end(struct machine *machine, struct running *running, const char *
 	bool is_final = completes || (machine->version >= FEATURE_SETTLED_ENDS && strcmp(state, "cancelled") == 0);
 	for (uint64_t i = 0; is_final && running->code != NULL && i < running->code->is.dropped; i++)
 		code_defer(machine, note_problem, running->id);
-	if (!is_final || running->has_no_signals || machine->version < FEATURE_SETTLED_ENDS)
+	if (running->has_no_signals || machine->version < FEATURE_SETTLED_ENDS)
 		return 0;
+	/* Nobody has sent the kept events to this instance in particular, so they are not reported. */
+	int code = runs_code(running) ? catalog_listeners_delete(machine->catalog, running->id, is_final) : 0;
+	if (code != 0 || !is_final)
+		return code;
 	return catalog_queued_signals(machine->catalog, running->id, completes, report_queued,
 	                              &(struct visit){machine, running, NULL, 0});
 }
 
 static int count_queued(void *count, const struct queued_signal *signal)
 {
-	*(uint64_t *)count += !signal->is_settled;
+	*(uint64_t *)count += !signal->is_settled && event_of_signal(signal->name).data == NULL;
 	return 0;
 }
 
@@ -128,32 +134,56 @@ int unhandled_delete(struct machine *machine, uint64_t id)
 }
 
 /* The fork may have another version, which need not take the signal. */
-static int send_to_fork(const struct visit *visit, const struct queued_signal *signal, enum value_kind kind)
+static int send_to_fork(const struct visit *visit, const struct queued_signal *signal, struct slice types)
 {
-	struct buffer key = BUFFER_EMPTY, value = BUFFER_EMPTY, types = BUFFER_EMPTY;
+	struct buffer key = BUFFER_EMPTY, value = BUFFER_EMPTY;
 	struct answer ignored = {0};
 	struct error why;
 	int code;
 	if (signal_accept(visit->machine, visit->running->workflow, signal->name, signal->key, signal->value, &key,
 	                  &value, &why) != 0) {
 		code = add_event(visit->machine, visit->running->id, signal->name, why.text, signal->value);
-	} else if ((code = catalog_types_read(visit->machine->catalog,
-	                                      (struct value_place){visit->origin, kind, signal->seq}, &types)) == 0) {
+	} else {
 		const Log__Entry command = ENTRY_SIGNAL(.instance = visit->running->id, .name = to_bytes(signal->name),
 		                                        .key = to_bytes(buffer_slice(&key)),
 		                                        .value = to_bytes(buffer_slice(&value)),
-		                                        .types = to_bytes(buffer_slice(&types)));
+		                                        .types = to_bytes(types));
 		code = apply_signal(visit->machine, &command, FROM_CLIENT, &ignored, visit->error);
 	}
 	buffer_finish(&key);
 	buffer_finish(&value);
+	return code;
+}
+
+static int send_with_types(const struct visit *visit, const struct queued_signal *signal, enum value_kind kind)
+{
+	struct buffer types = BUFFER_EMPTY;
+	int code = catalog_types_read(visit->machine->catalog, (struct value_place){visit->origin, kind, signal->seq},
+	                              &types);
+	if (code == 0)
+		code = send_to_fork(visit, signal, buffer_slice(&types));
 	buffer_finish(&types);
+	return code;
+}
+
+static int send_taken(const struct visit *visit, const struct catalog_call *wait)
+{
+	struct queued_signal signal = {wait->process, wait->args, wait->result, wait->ref, false};
+	int code = 0;
+	if (wait->batch_max == 0)
+		return send_with_types(visit, &signal, VALUE_RESULT);
+	JSON_EACH (item, wait->result) {
+		struct slice types = SLICE("");
+		json_member(item, SLICE("types"), &types);
+		signal.value = json_get(item, "value");
+		code = code != 0 ? code : send_to_fork(visit, &signal, types);
+	}
 	return code;
 }
 
 static int send_queued(void *context, const struct queued_signal *signal)
 {
-	return send_to_fork(context, signal, VALUE_SIGNAL);
+	return send_with_types(context, signal, VALUE_SIGNAL);
 }
 
 /* The waits before `from` keep their outcomes in the fork. */
@@ -167,9 +197,7 @@ static int send_unread(struct visit *visit, uint64_t origin, uint32_t from)
 		if (code == 0 && json_number(ref) >= from)
 			code = operation_read(visit->machine, &arena, origin, (uint32_t)json_number(ref), &row);
 		if (code == 0 && slice_is(row.kind, "signal") && slice_is(row.state, "done") && row.process.size != 0)
-			code = send_to_fork(visit,
-			                    &(struct queued_signal){row.process, row.args, row.result, row.ref, false},
-			                    VALUE_RESULT);
+			code = send_taken(visit, &row);
 		arena_reset(&arena);
 	}
 	arena_finish(&arena);

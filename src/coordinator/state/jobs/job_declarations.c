@@ -50,8 +50,8 @@ static struct slice keep(struct build_declaration *declaration, struct slice tex
 
 /* The registry does not know `pinned`, `move` and `results`. It has to make these definitions the newest even if it has had them
  * before. */
-static void split(struct build_declaration *declaration, struct slice *ret_pinned, struct slice *ret_moves,
-                  struct slice *ret_results)
+static void split(struct build_declaration *declaration, uint64_t version, struct slice *ret_pinned,
+                  struct slice *ret_moves, struct slice *ret_results)
 {
 	struct buffer text = BUFFER_EMPTY;
 	struct json_iterator members;
@@ -66,7 +66,7 @@ static void split(struct build_declaration *declaration, struct slice *ret_pinne
 			*ret_moves = value;
 		else if (slice_is(key, "results"))
 			*ret_results = value;
-		else if (!slice_is(key, "newest"))
+		else if (!slice_is(key, "newest") && (version < FEATURE_START_RULES || !slice_is(key, "program")))
 			buffer_format(&text, ",\"%.*s\":%.*s", SLICE_ARGS(key), SLICE_ARGS(value));
 	}
 	buffer_append_char(&text, '}');
@@ -165,7 +165,7 @@ int build_declaration_read(const struct build *build, uint64_t version, struct s
 		return error_set(error, ERR_INVALID, "a declaration must be a JSON object");
 	struct build_declaration *declaration = mem_zero(sizeof *declaration);
 	declaration->text = keep(declaration, text);
-	split(declaration, &pinned, &moves, &results);
+	split(declaration, version, &pinned, &moves, &results);
 	int code = declarations_read(&declaration->arena, version, declaration->registered, &definitions, &count,
 	                             &newest, error);
 	for (uint32_t i = 0; i < count && code == 0; i++) {

@@ -81,14 +81,14 @@ static bool awaits_other_result(const struct machine *machine, const struct call
 }
 
 /* Without an active build of its own, it could receive them nowhere else. Without a journal it begins again, and its
- * signals are a public interface. */
+ * signals are a public interface. The function may never wait for the events that it keeps, so those do not count. */
 static bool has_queued_signals(const struct machine *machine, const struct running *running, const struct build *own)
 {
 	uint64_t forced = running->code != NULL ? running->code->is.forced_seq : 0;
 	if (machine->version >= FEATURE_FIRST_BUILD && !instance_has_journal(running))
 		return false;
 	return own != NULL && build_worker_job(machine, own) != NULL &&
-	       catalog_has_signals(machine->catalog, running->id, forced) != 0;
+	       catalog_has_signals(machine->catalog, running->id, forced, machine->version >= FEATURE_START_RULES) != 0;
 }
 
 static bool has_other_signature(const struct call *call, const struct build *own, const struct build *to)

@@ -1,0 +1,36 @@
+"""Delivers an event in a simulation. It applies no flow control, and none of the cluster's limits."""
+
+from __future__ import annotations
+
+import copy
+import functools
+from typing import TYPE_CHECKING, Any, Mapping
+
+from ..events import SIGNAL_PREFIX
+from .instances import Message
+
+if TYPE_CHECKING:
+    from .simulation import Simulation
+
+
+def emit(simulation: Simulation, event: Mapping[str, Any]) -> dict[str, int]:
+    """`event` has the members of the command `send`. Returns the numbers `started` and `woken`."""
+    signal = Message(event["name"], event.get("key"), event.get("value"), event.get("types"))
+    name, started, woken = signal.name.removeprefix(SIGNAL_PREFIX), 0, 0
+    for instance in simulation._instances.values():
+        if instance.end is None and (signal.name, signal.key) in instance.listens:
+            waits = [each for each in instance.open.values() if each["op"] == "signal" and signal.matches(each)]
+            unserved = max(len(waits) - sum(each.matches(event) for each in instance.signals), 0)
+            woken += unserved
+            instance.signals += [copy.deepcopy(signal) for _ in range(unserved or 1)]
+            simulation._later(0, functools.partial(simulation._offer, instance))
+    for definition in simulation._known.values():
+        if name in (definition.settings.get("on") or ()):
+            offered = {"event": name, "key": signal.key, "value": signal.value}
+            names = offered if definition.is_open else definition.signature.parameters
+            arguments = {"args": {each: value for each, value in offered.items() if each in names}}
+            if "value" in names and event.get("args_types"):
+                arguments["args_types"] = event["args_types"]
+            simulation._create(definition, copy.deepcopy(arguments), {"labels": {"clusterd/event": name}})
+            started += 1
+    return {"started": started, "woken": woken}
