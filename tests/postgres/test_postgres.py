@@ -162,10 +162,12 @@ def test_an_event_passes_through_a_table_of_release_0_10(system):
     system.connection.execute("""ALTER TABLE clusterd_outbox DROP CONSTRAINT clusterd_outbox_route,
         ADD CHECK (path ~ '^/v1/(workflows|instances)/[^/?]+/(start|signals/[^/?]+)([?]|$)')""")
     system.run("tables")
-    system.client.transport.write("POST", "/v1/declarations", b'{"workflows":[{"name":"Read","on":["note.written"]}]}')
-    system.run("event")
+    declaration = b'{"workflows": [{"name": "Read", "on": ["note.written"], "flow": {"when_busy": "skip"}}]}'
+    system.client.transport.write("POST", "/v1/declarations", declaration)
+    for _ in range(2):  # The flow control skips the second start.
+        system.run("event")
     system.start("relay")
-    assert settled(system) == ["delivered"]
+    assert settled(system) == ["delivered"] * 2
     started = [row["args"] for row in system.client.instances(workflow="Read")]
     assert started == [{"event": "note.written", "key": 7, "value": "hello"}]
 

@@ -7,6 +7,7 @@ test decides what runs.
 from __future__ import annotations
 
 import asyncio
+import datetime
 import inspect
 import json
 import os
@@ -101,6 +102,17 @@ def book(value: dict[str, Any]) -> None:
 @worker.workflow(on="invoice.sent", limit_by="value.tenant", concurrency=1, on_failure=alert)
 async def remind(ctx: Context, value: dict[str, Any]) -> None:
     await ctx.signal("end")
+
+
+@worker.workflow
+async def parent(ctx: Context) -> list[int]:
+    async def start(**options: Any) -> int:
+        return await ctx.start("Versioned", detached=True, **options).id()
+
+    first = await start(key="child", version=1, at=datetime.datetime(2100, 1, 1, tzinfo=datetime.UTC))
+    same = await start(key="child", reuse_key=True)
+    await ctx.signal("end")
+    return [first, same, await start(key="child", reuse_key=True, no_cache=True, release_files=True)]
 
 
 RULES: dict[str, Any] = {
@@ -307,6 +319,20 @@ def test_a_replacement_begins_when_the_instance_with_its_value_has_ended(client:
     assert "begin" not in [event["kind"] for event in client.history(unbegun)]
 
 
+def test_a_child_has_the_options_of_a_start_by_a_client(client: Client) -> None:
+    for members in {}, {"result": "text"}:
+        declare(client, "Versioned", **members)
+    instance = client.start(parent)
+    until(lambda: [each["reason"] for each in client.waiting(instance)].count("signal"))
+    row = client.instance(clusterd.Key("child"))
+    assert (row["version"], row["phase"]) == (1, "delayed")
+    client.cancel(row["id"])
+    first, same, later = end(client, instance)
+    assert (first, same, client.instance(later)["version"]) == (row["id"], row["id"], 2)
+    start = next(iter(client.history(later)))["detail"]
+    assert start["release_files"] and start["reuse"]["no_cache"]
+
+
 def test_an_event_starts_and_wakes_once(node: Node, client: Client) -> None:
     key = {"shop": 1, "item": "tea"}
     waits = [listening(client, "stock.low", each) for each in (key, {"item": "tea", "shop": 1.0}, "other")]
@@ -504,6 +530,7 @@ def test_an_event_has_at_most_10000_receivers(client: Client) -> None:
     extra = listening(client, "crowd")
     with pytest.raises(clusterd.APIError, match="more than 10000 receivers"):
         client.emit("crowd")
+    assert client.sql("SELECT 1 FROM pi_history WHERE instance >= ?1 AND kind = 'signal'", instances[0]) == []
     client.terminate(extra)
     for instance in instances:
         client.pause(instance)

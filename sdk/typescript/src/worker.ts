@@ -178,7 +178,14 @@ export class Worker {
     checkCall("new", "Worker", arguments);
     middleware = checkMiddleware(middleware);
     if (middleware.some((one) => one.failed)) middleware = [(this.#reporter = new Reporter(middleware)), ...middleware];
-    this.functions = { handlers: new Map(), workflows: new Map(), settings: new Map(), tasks: new Map(), events: new Map(), middleware };
+    this.functions = {
+      handlers: new Map(),
+      workflows: new Map(),
+      settings: new Map(),
+      tasks: new Map(),
+      events: new Map(),
+      middleware,
+    };
     this.#client = client;
     this.#concurrency = concurrency;
     this.#cache = cache;

@@ -87,6 +87,24 @@ static void begun_and_urgent_instances_pass(void **state)
 	assert_int_equal(next(0), 0);
 }
 
+static uint64_t tenant_of(void *context, uint64_t instance, uint32_t ref)
+{
+	(void)context;
+	(void)ref;
+	return instance > NEW ? 2 : 1;
+}
+
+static void the_backlog_of_one_tenant_holds_back_only_that_tenant(void **state)
+{
+	(void)state;
+	dispatch_set_source(dispatch, (struct dispatch_source){.tenant = tenant_of});
+	hold_new_instance();
+	ready(NEW + 1, FIRST_ACTIVATION, 0);
+	assert_int_equal(next(0), NEW + 1);
+	assert_int_equal(next(0), 0);
+	assert_int_equal(next(5000), NEW);
+}
+
 static void many_runs_of_one_instance_hold_nothing_back(void **state)
 {
 	(void)state;
@@ -130,6 +148,7 @@ int main(void)
 		TEST(slow_runs_hold_it_back_for_five_seconds),
 		TEST(begun_and_urgent_instances_pass),
 		TEST(free_slots_are_left_to_urgent_and_old_calls),
+		TEST(the_backlog_of_one_tenant_holds_back_only_that_tenant),
 		TEST(many_runs_of_one_instance_hold_nothing_back),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
