@@ -79,6 +79,7 @@ REFUSED = {
     "stream": lambda ctx: ctx.stream("a").write(1), "label": lambda ctx: ctx.label("a", "b"),
     "link": lambda ctx: ctx.link("go"), "changed": lambda ctx: ctx.changed("unknown"),
     "restart": lambda ctx: ctx.restart(), "event": lambda ctx: ctx.event("go"), "emit": lambda ctx: ctx.emit("go"),
+    "signals": lambda ctx: ctx.signals("go", max=2),
 }
 REPEATABLE = {"instance", "workflow", "traceparent", "replaying", "interrupted", "log", "now", "random", "uuid"}
 
