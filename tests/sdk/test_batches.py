@@ -144,3 +144,26 @@ def test_a_batch_does_not_replay_as_a_single_signal() -> None:
 def test_the_size_of_a_batch_is_checked(size: int) -> None:
     with pytest.raises(clusterd.WorkflowError, match="from 1 to 1000"):
         Simulation(worker).run(gather, size)
+
+
+def test_middleware_learns_the_trace_context_of_each_signal() -> None:
+    traceparent, seen = f"00-{'a' * 32}-{'b' * 16}-01", []
+
+    class Tracing(clusterd.Middleware):
+        async def workflow(self, ctx: Context, proceed: Any) -> Any:
+            ctx._execution.on_traced_message = (lambda *message: seen.append(message),)
+            return await proceed()
+
+    traced = clusterd.Worker(middleware=[Tracing()])
+
+    @traced.workflow
+    async def pair(ctx: Context) -> Any:
+        return await ctx.signals("item", max=2)
+
+    with Node() as node:
+        node.serve(traced)
+        instance = node.client.start(pair)
+        for value in b"1", b"2":
+            path = f"/v1/instances/{instance}/signals/item"
+            node.client.transport.request("POST", path, value, {"traceparent": traceparent})
+        assert (node.client.wait(instance), seen) == ([1, 2], [("item", traceparent)] * 2)
