@@ -53,13 +53,16 @@
 	"SELECT process, count(source_ref), count(*) FROM pi_call LEFT JOIN reused_call USING (instance, ref)" \
 	" WHERE instance = CAST(?1 AS INTEGER) AND kind = 'process' GROUP BY process ORDER BY min(ref)"
 
-/* Each limit, and each queue that is not idle. */
+/* Each limit, and each queue that is not idle. Only a declared queue has the positions of declared_queues.c: an id, or 2^50
+ * and above. The positions of other queues come from the history, which is always ahead of the ids. */
 #define QUEUE_TABLE \
 	"SELECT name || iif(is_prefix, '*', '') AS queue, concurrency, NULL AS running, NULL AS waiting" \
 	" FROM queue_limit WHERE is_prefix OR name NOT IN (SELECT queue FROM queue_entry) UNION ALL" \
-	" SELECT e.queue, coalesce((SELECT concurrency FROM queue_limit WHERE is_prefix = 0 AND name = e.queue)," \
+	" SELECT e.queue, coalesce(max(iif(position = e.instance OR position >= 1 << 50, 'declared', NULL))," \
+	"  (SELECT concurrency FROM queue_limit WHERE is_prefix = 0 AND name = e.queue)," \
 	"  (SELECT concurrency FROM queue_limit WHERE is_prefix = 1 AND name = substr(e.queue, 1, length(name))" \
-	"   ORDER BY name DESC LIMIT 1), 1), sum(phase IS NOT 'queued'), sum(phase IS 'queued')" \
+	"   ORDER BY name DESC LIMIT 1), 1)," \
+	" sum(ifnull(phase, '') NOT IN ('queued', 'delayed')), sum(ifnull(phase, '') IN ('queued', 'delayed'))" \
 	" FROM queue_entry AS e JOIN pi_instance ON id = e.instance GROUP BY e.queue ORDER BY 1"
 
 #define DEFINITION_TEXT "SELECT signature, source FROM (" DEFINITION_OF_NAME ")"

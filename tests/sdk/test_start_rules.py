@@ -115,6 +115,18 @@ async def parent(ctx: Context) -> list[int]:
     return [first, same, await start(key="child", reuse_key=True, no_cache=True, release_files=True)]
 
 
+@worker.workflow(limit_by="tenant", concurrency=1)
+async def folder(ctx: Context, tenant: str, inner: str = "", between: int = 0) -> Any:
+    if not inner:
+        return "leaf"
+    return await (ctx.start(archive, inner, between - 1) if between else ctx.start(folder, inner))
+
+
+@worker.workflow
+async def archive(ctx: Context, tenant: str, between: int) -> Any:
+    return await (ctx.start(archive, tenant, between - 1) if between else ctx.start(folder, tenant))
+
+
 RULES: dict[str, Any] = {
     "Watched": {"on_failure": alert}, "Pair": {"limit_by": "tenant", "concurrency": 2}, "Hourly": {"rate": "2/h"},
     "Brisk": {"rate": "1/100ms"}, "Quiet": {"limit_by": "tenant", "debounce": 3600},
@@ -244,6 +256,25 @@ def test_a_start_cannot_contradict_the_declaration(client: Client) -> None:
         client.set_queue("Pair[a]", 5)
     with pytest.raises(clusterd.APIError, match="declares a debounce"):
         client.start("Quiet", delay=1)
+    for name in "Skip", "Replace":  # A start for tomorrow would skip or cancel the work of today.
+        with pytest.raises(clusterd.APIError, match="declares when_busy"):
+            client.start(name, delay=86400)
+
+
+@pytest.mark.parametrize("between", [0, 2])
+def test_an_instance_cannot_await_a_descendant_in_its_own_queue(client: Client, between: int) -> None:
+    with pytest.raises(clusterd.WorkflowError, match=r'could not begin in the queue "Folder\[a\]"'):
+        client.run(folder, "a", "a", between, timeout=30 * SLOWNESS)
+    assert client.run(folder, "a", "b", between) == "leaf"
+
+
+def test_the_list_of_queues_does_not_give_a_declared_queue_the_default_limit(node: Node, client: Client) -> None:
+    pair = [client.start("Pair", {"tenant": "listed"}, delay=delay) for delay in (None, None, None, 3600)]
+    ordinary = client.start("Watched", queue="Watched[listed]")
+    rows = [line.split() for line in clusterctl(node, "queue", "list").stdout.splitlines() if "[listed]" in line]
+    assert rows == [["Pair[listed]", "declared", "2", "2"], ["Watched[listed]", "1", "1", "0"]]
+    for instance in (*pair, ordinary):
+        client.cancel(instance)
 
 
 def test_a_rate_holds_instances_back_until_its_period_has_passed(client: Client) -> None:

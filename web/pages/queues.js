@@ -13,7 +13,7 @@ const PAGE_SIZE = 50;
 // No UTF-8 text contains the byte 0xff, so it sorts after every name that has the prefix.
 const QUEUES = `SELECT q.queue, id, process, state, phase, started_ms,
     (SELECT count(*) FROM queue_entry AS e JOIN pi_instance AS i ON i.id = e.instance
-      WHERE e.queue = q.queue AND i.phase = 'queued') AS waiting, total
+      WHERE e.queue = q.queue AND i.phase IN ('queued', 'delayed')) AS waiting, total
   FROM (SELECT queue, count(*) AS total, min(position), instance FROM queue_entry
     WHERE queue >= max(?1, ?2) AND queue <> ?2 AND queue < ?1 || CAST(x'ff' AS TEXT)
     GROUP BY queue ORDER BY queue LIMIT ${PAGE_SIZE + 1}) AS q

@@ -35,6 +35,11 @@ int catalog_queue_older(struct catalog *catalog, struct slice queue, uint64_t id
 	return STATEMENT_NUMBER(catalog, STATEMENT_QUEUE_OLDER, ret_id, sql_name(queue), sql_number(id));
 }
 
+int catalog_queue_ancestor(struct catalog *catalog, struct slice queue, uint64_t id, uint64_t *ret_id)
+{
+	return STATEMENT_NUMBER(catalog, STATEMENT_QUEUE_ANCESTOR, ret_id, sql_name(queue), sql_number(id));
+}
+
 int catalog_queue_rate(struct catalog *catalog, struct slice group, uint64_t value, msec after, uint32_t count,
                        uint64_t *ret_first)
 {

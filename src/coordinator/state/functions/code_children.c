@@ -210,9 +210,12 @@ static int start_or_join(struct machine *machine, struct call *call, const struc
 {
 	struct catalog_link link = {.parent = call->owner->id, .ref = call->ref, .detached = command->detached};
 	struct error why = {0};
-	int code = origin->key.size != 0
-	                   ? catalog_instance_by_key(machine->catalog, origin->key, command->name, &link.child)
-	                   : ERR_NOT_FOUND;
+	int code = link.detached ? 0 : flow_check_ancestors(machine, origin, link.parent, &why);
+	if (code != 0 || why.code != 0)
+		return code != 0 ? code : operation_refuse(machine, call, &why);
+	code = origin->key.size != 0
+	               ? catalog_instance_by_key(machine->catalog, origin->key, command->name, &link.child)
+	               : ERR_NOT_FOUND;
 	if (code == ERR_CONFLICT || (code == 0 && link.child == link.parent)) {
 		error_set(&why, ERR_CONFLICT, "the key \"%.*s\" belongs to %s", SLICE_ARGS(origin->key),
 		          code == 0 ? "this instance itself" : "an instance of another workflow");
@@ -261,8 +264,8 @@ static void resolve_version(struct machine *machine, const struct code_command *
 }
 
 /* A child's own options about reuse take the place of those that it would inherit. */
-static int apply_options(struct machine *machine, const struct running *parent, const struct child_options *options,
-                         struct instance_origin *origin, struct buffer *reuse, struct error *why)
+static int apply_options(struct machine *machine, const struct child_options *options, struct instance_origin *origin,
+                         struct buffer *reuse, struct error *why)
 {
 	origin->releases_files = options->release_files;
 	if (options->at_ms != 0 || options->debounce != 0)
@@ -278,7 +281,7 @@ static int apply_options(struct machine *machine, const struct running *parent, 
 		origin->reuse = buffer_slice(reuse);
 		origin->reuse_since = 0;
 	}
-	return flow_check(machine, origin, parent, why);
+	return flow_check(machine, origin, why);
 }
 
 static int start_child(struct machine *machine, struct call *call, const struct code_command *command)
@@ -307,8 +310,7 @@ static int start_child(struct machine *machine, struct call *call, const struct 
 	else if (is_valid)
 		resolve_child(machine, call->owner, command, &origin, &args, &why);
 	origin.args = buffer_slice(&args);
-	is_valid = origin.workflow != NULL &&
-	           apply_options(machine, command->detached ? NULL : call->owner, &options, &origin, &reuse, &why) == 0;
+	is_valid = origin.workflow != NULL && apply_options(machine, &options, &origin, &reuse, &why) == 0;
 	int code = is_valid ? start_or_join(machine, call, command, &origin, &options)
 	                    : operation_refuse(machine, call, &why);
 	buffer_finish(&args);

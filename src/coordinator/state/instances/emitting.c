@@ -111,7 +111,7 @@ static int start(struct emission *event, const struct definition *workflow)
 		.labels = buffer_slice(&event->labels),
 	};
 	fits = fits && value_check_size(machine, "the arguments", origin.args, &why) == 0 &&
-	       flow_check(machine, &origin, NULL, &why) == 0;
+	       flow_check(machine, &origin, &why) == 0;
 	int code = fits ? flow_start(machine, &origin, &started) : start_failed(machine, &origin, &why);
 	event->started += started;
 	return code;

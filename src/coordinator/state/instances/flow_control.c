@@ -22,8 +22,7 @@ bool flow_keeps_queue(const struct instance_origin *origin, const struct running
 	return keeps;
 }
 
-int flow_check(const struct machine *machine, const struct instance_origin *origin, const struct running *parent,
-               struct error *why)
+int flow_check(const struct machine *machine, const struct instance_origin *origin, struct error *why)
 {
 	const struct start_rules *rules = flow_rules(origin->workflow);
 	struct slice name = origin->workflow->name, value;
@@ -37,22 +36,36 @@ int flow_check(const struct machine *machine, const struct instance_origin *orig
 		return error_set(why, ERR_INVALID,
 		                 "%.*s declares flow control, which chooses the queue of each instance; omit the queue",
 		                 SLICE_ARGS(name));
-	if (rules->debounce != 0 && origin->due_ms != 0)
-		return error_set(
-			why, ERR_INVALID,
-			"%.*s declares a debounce, so its start cannot have a time, a delay or its own debounce",
-			SLICE_ARGS(name));
+	/* These rules act when a start arrives, so a start for tomorrow would displace the work of today. */
+	if ((rules->debounce != 0 || rules->when_busy != WHEN_BUSY_WAIT) && origin->due_ms != 0)
+		return error_set(why, ERR_INVALID,
+		                 "%.*s declares %s, so its start cannot have a time, a delay or its own debounce; "
+		                 "start it from a workflow that has the delay",
+		                 SLICE_ARGS(name), rules->debounce != 0 ? "a debounce" : "when_busy");
 	if (rules->limits.limit_by.size != 0 && !limit_by_find(rules->limits.limit_by, origin->args, &value))
 		return error_set(why, ERR_TYPE, "the argument has no member \"%.*s\", which `limit_by` names",
 		                 SLICE_ARGS(rules->limits.limit_by));
-	if (parent != NULL && parent->queue != NULL && rules->limits.concurrency != 0 &&
-	    flow_keeps_queue(origin, parent))
-		return error_set(
-			why, ERR_INVALID,
-			"the child could not begin in the queue \"%.*s\" before its parent has left it; detach "
-			"the child",
-			SLICE_ARGS(text_slice(parent->queue)));
 	return 0;
+}
+
+int flow_check_ancestors(struct machine *machine, const struct instance_origin *origin, uint64_t parent,
+                         struct error *why)
+{
+	const struct start_rules *rules = flow_rules(origin->workflow);
+	struct buffer queue = BUFFER_EMPTY;
+	uint64_t ancestor = 0;
+	if (rules == NULL || rules->limits.concurrency == 0)
+		return 0;
+	declared_queue_name(rules, origin->workflow->name, origin->args, &queue);
+	int code = catalog_queue_ancestor(machine->catalog, buffer_slice(&queue), parent, &ancestor);
+	if (code == 0 && ancestor != 0)
+		error_set(
+			why, ERR_INVALID,
+			"the child could not begin in the queue \"%s\" before workflow %llu, which awaits it, has left "
+			"that queue; detach the child",
+			buffer_string(&queue), (unsigned long long)ancestor);
+	buffer_finish(&queue);
+	return code;
 }
 
 static int find_last(struct machine *machine, const struct start_rules *rules, const struct instance_origin *origin,

@@ -10,9 +10,11 @@ struct stand_in {
 	bool skipped; /* Otherwise the start was debounced. */
 };
 
-/* Fails if the options of a start conflict with the declaration. `parent` is the instance that would await it, or NULL. */
-int flow_check(const struct machine *machine, const struct instance_origin *origin, const struct running *parent,
-               struct error *why);
+/* Fails if the options of a start conflict with the declaration. */
+int flow_check(const struct machine *machine, const struct instance_origin *origin, struct error *why);
+/* Sets `why` if `parent`, or an instance that awaits it, holds a place that the child may need. Returns the catalog's code. */
+int flow_check_ancestors(struct machine *machine, const struct instance_origin *origin, uint64_t parent,
+                         struct error *why);
 /* Whether a debounced start would stay in the queue that `holder` has. */
 bool flow_keeps_queue(const struct instance_origin *origin, const struct running *holder);
 /* These return the catalog's code. The first changes nothing. The second debounces the instance that the first finds, or

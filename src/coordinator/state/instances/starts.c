@@ -397,7 +397,7 @@ static int start_new(struct machine *machine, const Log__Entry *command, uint64_
 	}
 	struct error why;
 	if (definition_check_unpruned(registry_find(machine->registry, name, 0), &why) != 0 ||
-	    flow_check(machine, &origin, NULL, &why) != 0) {
+	    flow_check(machine, &origin, &why) != 0) {
 		*ret_answer = answer_error(why.code, "%s", why.text);
 		return 0;
 	}
@@ -508,7 +508,7 @@ static int start_or_find(struct machine *machine, const Log__Entry *command, str
 		/* Another queue makes it a different request, which is reported below. */
 		const struct instance_origin origin = origin_of(machine, command);
 		struct error why;
-		if (flow_check(machine, &origin, NULL, &why) != 0) {
+		if (flow_check(machine, &origin, &why) != 0) {
 			*ret_answer = answer_error(why.code, "%s", why.text);
 			return 0;
 		}

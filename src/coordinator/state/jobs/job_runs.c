@@ -83,7 +83,7 @@ static int start_workflow_run(struct machine *machine, struct job *periodic, con
 	fits = fits && definition_check_unpruned(registry_find(machine->registry, name, 0), &error) == 0;
 	const struct instance_origin wanted = {.workflow = workflow, .args = buffer_slice(&args)};
 	struct stand_in stand_in = {0};
-	fits = fits && flow_check(machine, &wanted, NULL, &error) == 0;
+	fits = fits && flow_check(machine, &wanted, &error) == 0;
 	if (fits && (code = flow_find(machine, &wanted, &stand_in)) != 0) {
 		buffer_finish(&args);
 		return code;
