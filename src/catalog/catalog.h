@@ -158,7 +158,9 @@ int catalog_space(struct catalog *catalog, struct catalog_space *ret_space);
 #define CALL_COLUMNS(FIRST, NEXT) \
 	FIRST(uint64_t, instance, number) \
 	NEXT(uint32_t, ref, number) \
-	NEXT(struct slice, process, name) /* its name; for a signal the signal's name */ \
+	CALL_UPDATE_COLUMNS(NEXT, NEXT)
+#define CALL_UPDATE_COLUMNS(FIRST, NEXT) \
+	FIRST(struct slice, process, name) /* its name; for a signal the signal's name */ \
 	NEXT(struct slice, state, name)   /* ready, running, backoff, done, failed, cancelled */ \
 	NEXT(struct slice, args, text) \
 	NEXT(struct slice, result, text) /* NULL: none */ \

@@ -100,7 +100,9 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_RANGE_SIGNALS] = "DELETE" IN_RANGE("signal"),
 	[STATEMENT_RANGE_CHECKPOINTS] = "DELETE" IN_RANGE("pi_checkpoint"),
 	[STATEMENT_RANGE_INSTANCES] = "DELETE FROM pi_instance WHERE id BETWEEN ?1 AND ?2",
-	[STATEMENT_CALLS_PUT] = "INSERT OR REPLACE" INTO_FROM_PENDING("pi_call", CALL_COLUMNS),
+	/* A row keeps its place in the table. Without the WHERE, the parser would take ON for a part of a join. */
+	[STATEMENT_CALLS_PUT] = "INSERT OR FAIL" INTO_FROM_PENDING("pi_call", CALL_COLUMNS) " WHERE true"
+				ROW_UPSERT(CALL_UPDATE_COLUMNS),
 	[STATEMENT_CALL_USED] = "UPDATE pi_call SET attempt = ?3 WHERE instance = ?1 AND ref = ?2 AND attempt < ?3"
 				" AND state IN ('failed', 'cancelled')",
 	[STATEMENT_CALLS_BY_REF] = CALLS_SINCE_CHECKPOINT " ORDER BY ref",
