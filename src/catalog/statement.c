@@ -73,7 +73,9 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_INSTANCE_DISCARD] = "UPDATE pi_instance SET key = NULL, finished_ms = 1 WHERE id = ?1",
 	[STATEMENT_INSTANCE_DROP_KEY] = "UPDATE pi_instance SET key = NULL WHERE id = ?1",
 	[STATEMENT_INSTANCE_SET_KEY] = "UPDATE pi_instance SET key = ?2 WHERE id = ?1",
-	[STATEMENT_LAST_EVENT] = "SELECT kind, detail FROM pi_history WHERE instance = ?1 ORDER BY seq DESC LIMIT 1",
+	/* The events that a failed instance keeps come after its end, and do not count. */
+	[STATEMENT_LAST_EVENT] = "SELECT kind, detail FROM pi_history WHERE instance = ?1 AND kind <> 'signal'"
+				 " ORDER BY seq DESC LIMIT 1",
 	OPERATING_STATEMENTS(CODE_STATEMENT_TEXT)
 	CALL_QUEUE_STATEMENTS(CODE_STATEMENT_TEXT)
 	BACKUP_STATEMENTS(CODE_STATEMENT_TEXT)
@@ -115,7 +117,7 @@ static const char *const texts[STATEMENT_COUNT] = {
 				   " (SELECT ref FROM pi_call WHERE instance = ?1 ORDER BY ref LIMIT ?2))",
 	[STATEMENT_HISTORY_APPEND] = "INSERT OR FAIL" INTO_FROM_PENDING("pi_history", HISTORY_COLUMNS),
 	[STATEMENT_ENDED_BY_LIMITS] = "SELECT kind IN ('runaway', 'overflow') FROM pi_history WHERE instance = ?1"
-				      " ORDER BY seq DESC LIMIT 1",
+				      " AND kind <> 'signal' ORDER BY seq DESC LIMIT 1",
 	[STATEMENT_HISTORY_DELETE] = "DELETE FROM pi_history WHERE instance = ?1 AND seq <= (SELECT max(seq) FROM"
 				     " (SELECT seq FROM pi_history WHERE instance = ?1 ORDER BY seq LIMIT ?2))",
 	[STATEMENT_CHECKPOINT_PUT] = "INSERT OR REPLACE INTO pi_checkpoint (instance, step, last_ref, open_refs, seq, state, oldest_ms)"

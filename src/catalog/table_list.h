@@ -107,7 +107,7 @@
 	HASHED("quota", "owner", "Limits on what one person runs at a time") \
 	HASHED("account", "unix_user", "The uids to which personal tokens are bound") \
 	HASHED("step_policy", "job", "Internal: the partitions and defaults of the unfinished steps of people") \
-	HASHED("event_listener", "instance, name, key", "Events that unfinished instances keep") \
+	HASHED("event_listener", "instance, name, key", "Events that unfinished or failed instances keep") \
 	HASHED("event_subscriber", "process", "Programs that have declared workflows with events") \
 	OTHER("active_ingress", "The job of the ingress, while it is active") \
 	OTHER("applied_revision", "Outcomes of the revisions of applied projects") \

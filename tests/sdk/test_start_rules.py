@@ -441,13 +441,13 @@ def test_a_retry_and_a_fork_get_the_kept_events_and_listen_again(client: Client,
     outages.append("once")
     client.signal(instance, "take", -1)
     until(lambda: client.instance(instance)["state"] == "failed")
-    client.emit("tick", "too late", key=action)
+    client.emit("tick", "while failed", key=action)
     if action == "retry":
         client.retry(instance)
     else:
         instance = client.fork(instance, from_ref=3)
     client.emit("tick", 2, key=action)
-    assert take(client, instance, 2) == [0, 1, 2]
+    assert take(client, instance, 3) == [0, 1, "while failed", 2]
 
 
 def test_a_wait_that_is_opened_before_a_request_gets_a_quick_reply(client: Client) -> None:

@@ -39,11 +39,15 @@ int catalog_listeners_restore(struct catalog *catalog, uint64_t instance, uint32
 	                     sql_name(prefix), sql_number(wait_seq), sql_name(denied_key));
 }
 
-int catalog_listeners_delete(struct catalog *catalog, uint64_t instance, bool drops_kept)
+int catalog_listeners_move(struct catalog *catalog, uint64_t from, uint64_t to)
 {
-	int result = STATEMENT_RUN(catalog, STATEMENT_LISTENERS_DELETE, sql_number(instance));
-	return result != 0 || !drops_kept ? result
-	                                  : STATEMENT_RUN(catalog, STATEMENT_KEPT_EVENTS_DELETE, sql_number(instance));
+	return STATEMENT_RUN(catalog, STATEMENT_LISTENERS_MOVE, sql_number(from), sql_number(to));
+}
+
+int catalog_listeners_delete(struct catalog *catalog, uint64_t instance)
+{
+	int result = STATEMENT_RUN(catalog, STATEMENT_RANGE_LISTENERS, sql_number(instance), sql_number(instance));
+	return result != 0 ? result : STATEMENT_RUN(catalog, STATEMENT_KEPT_EVENTS_DELETE, sql_number(instance));
 }
 
 int catalog_subscriber_put(struct catalog *catalog, struct slice workflow, struct slice program, struct slice run)

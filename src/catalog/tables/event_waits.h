@@ -1,8 +1,8 @@
 /* Finds the receivers of an event.
  *
- * The open waits are rows of pi_call. The table event_listener has each name and key for which an unfinished instance has
- * waited. Its `wait_seq` is the position in the history of the latest such wait, or 0 after the instance has missed an
- * event. The table event_subscriber has the program that last declared each workflow with events. */
+ * The open waits are rows of pi_call. The table event_listener has each name and key for which an unfinished or failed
+ * instance has waited. Its `wait_seq` is the position in the history of the latest such wait, or 0 after the instance has
+ * missed an event. The table event_subscriber has the program that last declared each workflow with events. */
 #ifndef CLUSTERD_CATALOG_EVENT_WAITS_H
 #define CLUSTERD_CATALOG_EVENT_WAITS_H
 
@@ -26,8 +26,10 @@ int catalog_listeners_choose(struct catalog *catalog, struct event_address event
 /* Makes an instance listen for the events of its waits from `first_ref` on, except for those with `denied_key`. */
 int catalog_listeners_restore(struct catalog *catalog, uint64_t instance, uint32_t first_ref, struct slice prefix,
                               uint64_t wait_seq, struct slice denied_key);
-/* With `drops_kept`, this also deletes the events in the instance's queue of signals. */
-int catalog_listeners_delete(struct catalog *catalog, uint64_t instance, bool drops_kept);
+/* The instance `to` must not be a listener yet. */
+int catalog_listeners_move(struct catalog *catalog, uint64_t from, uint64_t to);
+/* This also deletes the events in the instance's queue of signals. */
+int catalog_listeners_delete(struct catalog *catalog, uint64_t instance);
 
 int catalog_subscriber_put(struct catalog *catalog, struct slice workflow, struct slice program, struct slice run);
 /* Marks the workflows of a program as dropped, except for those of this run. An empty `run` excepts none. */

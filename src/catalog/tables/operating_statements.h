@@ -91,7 +91,8 @@
 	  " AND instance IN (" IDLE_LISTENERS " LIMIT -1 OFFSET ?4)") \
 	X(STATEMENT_LISTENERS_RESTORE, "INSERT OR IGNORE INTO event_listener SELECT instance, process, args, ?3, ?4" \
 	  " FROM pi_call WHERE instance = ?1 AND ref >= ?2 AND kind = 'signal' AND args <> ?5 AND " SQL_IS_EVENT("process")) \
-	X(STATEMENT_LISTENERS_DELETE, "DELETE FROM event_listener WHERE instance = ?1") \
+	X(STATEMENT_LISTENERS_MOVE, "UPDATE event_listener SET instance = ?2 WHERE instance = ?1") \
+	X(STATEMENT_RANGE_LISTENERS, "DELETE FROM event_listener WHERE instance BETWEEN ?1 AND ?2") \
 	X(STATEMENT_KEPT_EVENTS_DELETE, "DELETE FROM signal WHERE instance = ?1 AND " SQL_IS_EVENT("name")) \
 	X(STATEMENT_SUBSCRIBER_PUT, "INSERT OR REPLACE INTO event_subscriber VALUES (?1, ?2, ?3, 0)") \
 	X(STATEMENT_SUBSCRIBERS_DROP, "UPDATE event_subscriber SET dropped = 1 WHERE program = ?1" \

@@ -165,7 +165,12 @@ static int wake(struct emission *event, uint64_t id, struct error *error)
 	                              .traceparent = event->command->traceparent);
 	struct running *running;
 	int code = machine_load(event->machine, id, &running, error);
-	if (code != 0 || running == NULL || !runs_code(running))
+	if (code == 0 && running == NULL) {
+		code = listener_keep_for_retry(event->machine, id, address_of(event), to_slice(body->value),
+		                               to_slice(body->types));
+		return code_catalog_error(event->machine, code, error);
+	}
+	if (code != 0 || !runs_code(running))
 		return code;
 	int count = count_unserved(event, running);
 	bool keeps = count == 0;

@@ -5,6 +5,7 @@
 #include "catalog/tables/event_waits.h"
 #include "catalog/tables/forks.h"
 #include "coordinator/state/functions/code_internal.h"
+#include "coordinator/state/instances/listeners.h"
 #include "coordinator/state/instances/requests.h"
 #include "coordinator/state/instances/signals.h"
 #include "coordinator/state/instances/types.h"
@@ -92,11 +93,11 @@ int unhandled_end(struct machine *machine, struct running *running, const char *
 	bool is_final = completes || (machine->version >= FEATURE_SETTLED_ENDS && strcmp(state, "cancelled") == 0);
 	for (uint64_t i = 0; is_final && running->code != NULL && i < running->code->is.dropped; i++)
 		code_defer(machine, note_problem, running->id);
-	if (running->has_no_signals || machine->version < FEATURE_SETTLED_ENDS)
+	if (!is_final || running->has_no_signals || machine->version < FEATURE_SETTLED_ENDS)
 		return 0;
 	/* Nobody has sent the kept events to this instance in particular, so they are not reported. */
-	int code = runs_code(running) ? catalog_listeners_delete(machine->catalog, running->id, is_final) : 0;
-	if (code != 0 || !is_final)
+	int code = runs_code(running) ? catalog_listeners_delete(machine->catalog, running->id) : 0;
+	if (code != 0)
 		return code;
 	return catalog_queued_signals(machine->catalog, running->id, completes, report_queued,
 	                              &(struct visit){machine, running, NULL, 0});
@@ -212,5 +213,7 @@ int unhandled_pass_on(struct machine *machine, uint64_t origin, uint32_t from, s
 	if (machine->version < FEATURE_SETTLED_ENDS)
 		return 0;
 	int code = runs_code(fork) ? send_unread(&visit, origin, from) : 0;
+	if (code == 0 && runs_code(fork))
+		code = listeners_take_over(machine, origin, fork);
 	return code != 0 ? code : catalog_queued_signals(machine->catalog, origin, false, send_queued, &visit);
 }
