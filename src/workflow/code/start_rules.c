@@ -135,6 +135,19 @@ void start_rules_print(const struct start_rules *rules, struct buffer *out)
 		buffer_format(out, "\n# On event: %.*s", SLICE_ARGS(rules->events[i]));
 }
 
+bool start_rules_equal(const struct start_rules *one, const struct start_rules *other)
+{
+	struct buffer texts[2] = {BUFFER_EMPTY, BUFFER_EMPTY};
+	if (one != NULL)
+		start_rules_print(one, &texts[0]);
+	if (other != NULL)
+		start_rules_print(other, &texts[1]);
+	bool equal = slice_equal(buffer_slice(&texts[0]), buffer_slice(&texts[1]));
+	buffer_finish(&texts[0]);
+	buffer_finish(&texts[1]);
+	return equal;
+}
+
 int start_rules_check_scope(const struct definition *definition, struct slice prefix, struct slice patterns,
                             struct error *error)
 {

@@ -130,7 +130,8 @@ int registry_declare_unit(struct registry *registry, uint64_t version, struct un
 		struct definition *definition = &definitions[i];
 		const struct definition *same = find_declared(registry, definition);
 		const struct definition *newest = registry_find(registry, definition->name, 0);
-		if (as_newest && same != newest)
+		/* Only the newest version's start rules apply, and they must be those of the code that runs. */
+		if (same != NULL && same != newest && (as_newest || !start_rules_equal(same->rules, newest->rules)))
 			same = NULL;
 		/* The same code with an older SDK must not take the type File away from its callers. */
 		if (same == NULL && !as_newest && newest != NULL && newest->plain != NULL &&
