@@ -1,5 +1,5 @@
 // The options of a workflow or task that say when it starts, and what its failure starts.
-import { nameOf, wholeNumber, type Workflow } from "./definitions.js";
+import { nameOf, wholeNumber, type Schema, type Workflow } from "./definitions.js";
 import { checkEvent } from "./events.js";
 
 export const TRIGGERS = ["onFailure", "on"];
@@ -35,6 +35,44 @@ export interface FlowControl {
   debounceMaxMs?: number;
   /** While an instance has not finished, skip a start, or let it replace that instance. */
   whenBusy?: "skip" | "replace";
+}
+
+const OFFERED = ["event,key,value", "args,error,instance,key,workflow"]; // An event and a failure give these arguments.
+
+/** The part of Standard JSON Schema that tells which members a schema allows. */
+interface Described {
+  jsonSchema?: { input(options: object): { properties?: object; additionalProperties?: unknown } };
+}
+
+function allowedMembers(schema: Schema): string[] | undefined {
+  const options = { target: "draft-2020-12", libraryOptions: { unrepresentable: "any" } };
+  try {
+    const described = (schema["~standard"] as Described).jsonSchema?.input(options);
+    return described?.additionalProperties === false ? Object.keys(described.properties ?? {}) : undefined;
+  } catch {
+    return undefined; // The schema has no JSON Schema, so it gets all arguments.
+  }
+}
+
+/** The cluster does not know a schema, so the worker leaves out the arguments of an event or a failure that it forbids. */
+export function selectingArguments(schema: Schema | undefined): Schema | undefined {
+  if (!schema) return undefined;
+  let known: { allowed?: string[] } | undefined;
+  const select = (args: unknown) => {
+    if (
+      !OFFERED.includes(
+        Object.keys(args ?? {})
+          .sort()
+          .join(),
+      )
+    )
+      return args;
+    const { allowed } = (known ??= { allowed: allowedMembers(schema) });
+    return allowed
+      ? Object.fromEntries(Object.entries(args as object).filter(([name]) => allowed.includes(name)))
+      : args;
+  };
+  return { "~standard": { version: 1, validate: (args) => schema["~standard"].validate(select(args)) } };
 }
 
 export function triggerMembers({ onFailure, on }: Triggers): object {

@@ -30,7 +30,15 @@ import type { Definition } from "./records.js";
 import { Reporter } from "./reporting.js";
 import { checkLimits, exitSoon, type Limits } from "./retirement.js";
 import { checkCall, checkMethods } from "./signatures.js";
-import { FLOW_CONTROL, flowMembers, triggerMembers, TRIGGERS, type FlowControl, type Triggers } from "./start-rules.js";
+import {
+  FLOW_CONTROL,
+  flowMembers,
+  selectingArguments,
+  triggerMembers,
+  TRIGGERS,
+  type FlowControl,
+  type Triggers,
+} from "./start-rules.js";
 import { catchStrayErrors } from "./strays.js";
 import { setTimeout, sleep, steadyNow } from "./timers.js";
 import { backoff, readJson } from "./transport.js";
@@ -266,7 +274,7 @@ export class Worker {
       schedule: schedule === undefined ? undefined : scheduleMembers(schedule),
       ...triggerMembers({ onFailure, on }),
     };
-    this.step(name, body, settings as StepSettings);
+    this.step(name, body, { ...settings, schema: selectingArguments(settings.schema) } as StepSettings);
     this.functions.tasks.set(name, declared);
     if (on) this.functions.events.set(name, [on].flat());
     return { kind: "task", name };
@@ -302,7 +310,8 @@ export class Worker {
     const schedule = options.schedule === undefined ? undefined : scheduleMembers(options.schedule);
     const rules = { ...triggerMembers(options), flow: flowMembers(options) };
     this.#offer({ name, workflow: true }, body);
-    this.functions.workflows.set(name, { body, schema: options.schema, middleware: this.functions.middleware });
+    const schema = selectingArguments(options.schema);
+    this.functions.workflows.set(name, { body, schema, middleware: this.functions.middleware });
     this.#declarations.push({ name, parameters: options.parameters, result: options.result, schedule, ...rules });
     if (options.on) this.functions.events.set(name, [options.on].flat());
     if (options.pinned) this.#pinned.push(name);
