@@ -26,7 +26,7 @@ from .files import File, is_file_mode
 from .logs import warn
 from .loop import in_workflow
 from .middleware import Middleware
-from .records import is_model
+from .records import allows_extras, is_model, members_read
 from .sending import Packed, always, pack_arguments, unpack_arguments
 from .writing import to_json
 
@@ -172,6 +172,10 @@ class Definition:
             raise TypeError(f"cannot declare {self.name}: {error}") from None
         if not self.is_open:
             declared["parameters"] = self._members()
+        if limit_by := self.settings.get("flow", self.settings).get("limit_by"):
+            parameter, _, path = str(limit_by).partition(".")
+            if fault := _path_fault(self.hints.get(parameter, Any), path, not self.is_open):
+                raise TypeError(f"limit_by of {self.name} cannot be {limit_by!r}: {fault}")
         settings = {name: value for name, value in self.settings.items() if name not in ("pinned", "move")}
         for name in "schedule", "flow", "on_failure", "on":
             if name in settings:
@@ -290,6 +294,28 @@ def _type(hint: Any, enclosing: tuple[Any, ...]) -> Any:
         return "json"
     name = getattr(hint, "__name__", hint)
     raise TypeError(f"{name} has no JSON form; use a dataclass, plain data or register_converter")
+
+
+def _path_fault(hint: Any, path: str, is_declared: bool) -> str | None:
+    """Says why the cluster cannot follow a path through the JSON of a value, as far as its annotation tells.
+
+    The cluster fills in the defaults of a record only if the declaration describes that record and all around it.
+    """
+    kind, *others = [each for each in values.alternatives(hint) if each is not values.NONE] or [Any]
+    if not path or others or not isinstance(kind, type) or issubclass(kind, tuple) or converter_for(kind):
+        return None
+    name, _, rest = path.partition(".")
+    members = members_read(kind) if is_model(kind) else {} if kind in SCALARS else values.fields(kind)
+    if members is None or (name not in members and is_model(kind) and allows_extras(kind)):
+        return None
+    if name not in members:
+        listed = f"; its members are {', '.join(members)}" if members else ""
+        return f"{kind.__name__} has no member {name!r} in JSON{listed}"
+    inner, is_required = members[name]
+    is_declared = is_declared and _type(kind, ()) != "json"
+    if not is_required and not is_declared and values.is_record_class(kind):
+        return f"the cluster cannot see the default of {kind.__name__}.{name}; remove that default"
+    return _path_fault(inner, rest, is_declared)
 
 
 def signal_type(hint: Any) -> Any:

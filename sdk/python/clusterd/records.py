@@ -129,6 +129,16 @@ def reads_member(kind: Any, name: str, member: str) -> bool:
     return member in _first_members(alias or name) or (by_name and member == name)
 
 
+def members_read(kind: Any) -> dict[str, tuple[Any, bool]] | None:
+    """The type of each member of a model's JSON, and whether it is required. A root model has no such list."""
+    if [] in names_in_json(kind).values():
+        return None
+    return {
+        member: (field.annotation if isinstance(field.validation_alias, str | None) else Any, field.is_required())
+        for name, field in model_fields(kind).items() for member in _first_members(field.validation_alias or name)
+    }
+
+
 def alias_choices(kind: Any) -> dict[str, str]:
     """The field for each name in an AliasChoices of a model."""
     fields = model_fields(kind).items() if is_model(kind) else ()

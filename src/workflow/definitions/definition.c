@@ -112,14 +112,28 @@ bool limit_by_find(struct slice limit_by, struct slice args, struct slice *ret_v
 	return true;
 }
 
-static int check_limit_by(uint64_t version, const struct definition *definition, struct slice args, struct error *error)
+int limit_by_check(uint64_t version, struct slice limit_by, struct slice args, struct error *error)
 {
-	struct slice limit_by = (definition->step != NULL ? definition->step : definition)->settings.limit_by, value;
-	if (limit_by.size == 0 || version < FEATURE_SETTLED_ENDS || limit_by_find(limit_by, args, &value) ||
-	    value_is_encoded(version, args))
+	struct slice value;
+	if (limit_by.size == 0 || limit_by_find(limit_by, args, &value))
 		return 0;
+	if (!json_member(args, limit_by_argument(limit_by), &value))
+		value = args;
+	if (version >= FEATURE_START_RULES && value_is_encoded(version, value))
+		return error_set(error, ERR_TYPE,
+		                 "`limit_by` cannot read \"%.*s\", because the argument is encrypted or larger than the "
+		                 "setting value_max; let it name a small parameter, such as the key of an event",
+		                 SLICE_ARGS(limit_by));
 	return error_set(error, ERR_TYPE, "the argument has no member \"%.*s\", which `limit_by` names",
 	                 SLICE_ARGS(limit_by));
+}
+
+static int check_limit_by(uint64_t version, const struct definition *definition, struct slice args, struct error *error)
+{
+	struct slice limit_by = (definition->step != NULL ? definition->step : definition)->settings.limit_by;
+	if (limit_by.size == 0 || version < FEATURE_SETTLED_ENDS || value_is_encoded(version, args))
+		return 0;
+	return limit_by_check(version, limit_by, args, error);
 }
 
 int definition_accept_sent_args(uint64_t version, const struct definition *definition, struct slice json,

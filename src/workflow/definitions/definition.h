@@ -267,5 +267,7 @@ int definition_accept_sent_args(uint64_t version, const struct definition *defin
  * the name of that argument in the path, and the value in `args`. An argument whose whole name matches comes first. */
 struct slice limit_by_argument(struct slice limit_by);
 bool limit_by_find(struct slice limit_by, struct slice args, struct slice *ret_value);
+/* ERR_TYPE with the cause if `args` lack the value. An empty `limit_by` passes. `version` is that of the state machine. */
+int limit_by_check(uint64_t version, struct slice limit_by, struct slice args, struct error *error);
 
 #endif

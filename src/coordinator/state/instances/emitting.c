@@ -9,6 +9,7 @@
 #include "catalog/tables/event_waits.h"
 #include "catalog/tables/replay.h"
 #include "coordinator/state/functions/code_internal.h"
+#include "coordinator/state/instances/declared_queues.h"
 #include "coordinator/state/instances/flow_control.h"
 #include "coordinator/state/instances/listeners.h"
 #include "coordinator/state/instances/signals.h"
@@ -92,6 +93,20 @@ static int start_failed(struct machine *machine, const struct instance_origin *o
 	if (code != 0 || running->finished)
 		return code;
 	return running_finish(machine, running, "failed", "failed", NULL, text_create(slice_of(why->text)));
+}
+
+void misfit_check_retry(const struct machine *machine, const struct definition *workflow, struct slice queue,
+                        struct slice args, struct answer *ret_answer)
+{
+	const struct start_rules *own = workflow->rules, *newest = flow_rules(workflow);
+	bool names_no_value = queue.size == workflow->name.size + strlen("[]");
+	struct error why;
+	if (own != NULL && newest != NULL && newest->limits.limit_by.size != 0 && names_no_value &&
+	    limit_by_check(machine->version, own->limits.limit_by, args, &why) != 0)
+		*ret_answer = answer_error(ERR_CONFLICT,
+		                           "a retry would run outside the limits of its workflow, so emit a corrected "
+		                           "event, or change `limit_by` and fork the instance: %s",
+		                           why.text);
 }
 
 /* A workflow that the event does not fit gets a failed instance, so that it neither loses the event nor stops others. */

@@ -13,6 +13,7 @@
 #include "catalog/tables/held.h"
 #include "coordinator/state/functions/code_internal.h"
 #include "coordinator/state/instances/deadlines.h"
+#include "coordinator/state/instances/emitting.h"
 #include "coordinator/state/instances/failure_handlers.h"
 #include "coordinator/state/instances/fork.h"
 #include "coordinator/state/instances/instance_keys.h"
@@ -622,7 +623,10 @@ static int prepare_retry(struct machine *machine, const Log__Entry *command, str
 		code = read_retried(machine, command, retried, ret_answer);
 	if (code != 0)
 		return error_set(error, code, "the catalog failed: %s", catalog_error(machine->catalog));
-	if (retried->workflow != NULL && retried->workflow->duties != NULL)
+	if (retried->workflow != NULL && retried->queue != NULL)
+		misfit_check_retry(machine, retried->workflow, text_slice(retried->queue), text_slice(retried->args),
+		                   ret_answer);
+	if (ret_answer->code == 0 && retried->workflow != NULL && retried->workflow->duties != NULL)
 		return code_prepare_retry(machine, command->retry->instance, command->retry->force, ret_answer, error);
 	if (retried->workflow != NULL && retried->workflow->scoped)
 		return scopes_prepare_retry(machine, command, retried->step, ret_answer, error);

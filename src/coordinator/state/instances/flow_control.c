@@ -25,7 +25,7 @@ bool flow_keeps_queue(const struct instance_origin *origin, const struct running
 int flow_check(const struct machine *machine, const struct instance_origin *origin, struct error *why)
 {
 	const struct start_rules *rules = flow_rules(origin->workflow);
-	struct slice name = origin->workflow->name, value;
+	struct slice name = origin->workflow->name;
 	if (rules == NULL && declared_queue_rules(machine, origin->queue) != NULL)
 		return error_set(why, ERR_INVALID,
 		                 "the queue \"%.*s\" belongs to the flow control of a workflow; choose another name",
@@ -42,10 +42,7 @@ int flow_check(const struct machine *machine, const struct instance_origin *orig
 		                 "%.*s declares %s, so its start cannot have a time, a delay or its own debounce; "
 		                 "start it from a workflow that has the delay",
 		                 SLICE_ARGS(name), rules->debounce != 0 ? "a debounce" : "when_busy");
-	if (rules->limits.limit_by.size != 0 && !limit_by_find(rules->limits.limit_by, origin->args, &value))
-		return error_set(why, ERR_TYPE, "the argument has no member \"%.*s\", which `limit_by` names",
-		                 SLICE_ARGS(rules->limits.limit_by));
-	return 0;
+	return limit_by_check(machine->version, rules->limits.limit_by, origin->args, why) != 0 ? ERR_TYPE : 0;
 }
 
 int flow_check_ancestors(struct machine *machine, const struct instance_origin *origin, uint64_t parent,

@@ -11,6 +11,7 @@
 #include "catalog/tables/stored_files.h"
 #include "coordinator/state/functions/code_internal.h"
 #include "coordinator/state/instances/deadlines.h"
+#include "coordinator/state/instances/declared_queues.h"
 #include "coordinator/state/cluster/file_owners.h"
 #include "coordinator/state/instances/instance_keys.h"
 #include "coordinator/state/instances/starts.h"
@@ -97,6 +98,16 @@ static void choose_workflow(struct fork *fork, struct buffer *args)
 	fork->workflow = own;
 	buffer_clear(args);
 	buffer_append_slice(args, origin->args);
+}
+
+/* Arguments without the value of `limit_by` belong to none of the workflow's queues. */
+static void check_limit_by(struct fork *fork, struct slice args)
+{
+	const struct start_rules *rules = flow_rules(fork->workflow);
+	struct error why;
+	if (rules != NULL && limit_by_check(fork->machine->version, rules->limits.limit_by, args, &why) != 0)
+		*fork->answer = answer_error(ERR_CONFLICT, "the fork would run outside the limits of its workflow: %s",
+		                             why.text);
 }
 
 static void refuse_size(struct fork *fork)
@@ -406,6 +417,8 @@ int apply_fork(struct machine *machine, const Log__Entry *command, struct answer
 	code = code_catalog_error(machine, code, error);
 	if (code == 0 && !is_refused(&fork))
 		choose_workflow(&fork, &args);
+	if (code == 0 && !is_refused(&fork))
+		check_limit_by(&fork, buffer_slice(&args));
 	if (code == 0 && !is_refused(&fork) && fork.from != 0)
 		code = plan(&fork, command->fork->force, &warning, error);
 	if (code == 0 && !is_refused(&fork))
