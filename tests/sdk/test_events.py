@@ -1,0 +1,194 @@
+"""Events reach failed instances and rolled-back code, and `limit_by` either finds its member or says why it cannot."""
+
+from __future__ import annotations
+
+import dataclasses
+import datetime
+from typing import Any, Iterator
+
+import clusterd
+import pydantic
+import pytest
+from clusterd import Client, Context
+from clusterd.testing import Node
+from support import SLOWNESS, until
+
+worker = clusterd.Worker()
+outages: set[str] = set()
+
+
+def send_mail(key: str) -> None:
+    if key in outages:
+        raise OSError("the mail server is down")
+
+
+@worker.workflow
+async def order(ctx: Context, key: str, count: int) -> Any:
+    first = ctx.event("paid", str | datetime.date | int | list[Any], key=key)
+    await ctx.run("mail", send_mail, key, retries=0)
+    got: list[Any] = [await first]
+    for _ in range(count - 1):
+        try:
+            got.append(await ctx.event("paid", key=key))
+        except clusterd.StepError as error:
+            got.append(error.cause)
+    return [each[0] if isinstance(each, list) else each.year if isinstance(each, datetime.date) else each
+            for each in got]
+
+
+async def idle(ctx: Context, key: Any = None, value: Any = None) -> None:
+    await ctx.signal("end")
+
+
+@pytest.fixture(scope="module")
+def node() -> Iterator[Node]:
+    with Node() as node:
+        node.serve(worker)
+        yield node
+
+
+@pytest.fixture
+def client(node: Node) -> Client:
+    return node.client
+
+
+def declare(client: Client, name: str, function: Any = idle, **rules: Any) -> int:
+    (program := clusterd.Worker(client)).workflow(name, **rules)(function)
+    return int(program.register()[0]["version"])
+
+
+def failed_order(client: Client, name: str, count: int = 1, **options: Any) -> int:
+    outages.add(name)
+    instance = client.start("Order", {"key": name, "count": count}, **options)
+    until(lambda: client.instance(instance)["state"] == "failed")
+    outages.remove(name)
+    return instance
+
+
+def resume(client: Client, instance: int, action: str) -> int:
+    if action == "fork":
+        return client.fork(instance)
+    client.retry(instance)
+    return instance
+
+
+def rows(client: Client, instance: int) -> list[int]:
+    tables = "signal", "event_listener"
+    return [len(client.sql(f"SELECT 1 FROM {table} WHERE instance = ?1", instance)) for table in tables]
+
+
+@pytest.mark.parametrize("action", ["retry", "fork"])
+def test_a_failed_instance_keeps_events_with_their_types(client: Client, action: str) -> None:
+    instance, day = failed_order(client, action, 2), datetime.date(2030, 1, 2)
+    assert [client.emit("paid", value, key=action) for value in (day, 2)] == [(0, 0)] * 2
+    assert client.wait(resume(client, instance, action), 10 * SLOWNESS) == [2030, 2]
+
+
+@pytest.mark.parametrize("action", ["retry", "fork"])
+def test_a_failed_instance_has_the_usual_room_for_events(client: Client, action: str) -> None:
+    instance = failed_order(client, key := f"full {action}", 9)
+    for n in range(10):
+        client.emit("paid", [n, "x" * 1_000_000], key=key)
+    assert client.wait(resume(client, instance, action), 10 * SLOWNESS) == [*range(8), "limit"]
+
+
+def test_a_failed_instance_stops_listening_when_it_is_forked_or_deleted(client: Client) -> None:
+    forked, deleted = failed_order(client, "gone"), failed_order(client, "gone")
+    assert rows(client, forked) == rows(client, deleted) == [0, 1]
+    client.fork(forked)
+    client.delete_instance(deleted)
+    client.emit("paid", key="gone")
+    assert rows(client, forked) == rows(client, deleted) == [0, 0]
+
+
+def test_a_retry_takes_back_its_key_although_it_has_kept_an_event(client: Client) -> None:
+    instance = failed_order(client, "keyed", key="mine")
+    client.terminate(client.start("Order", {"key": "other", "count": 1}, key="mine", reuse_key=True))
+    client.emit("paid", 1, key="keyed")
+    client.retry(instance)
+    assert client.wait(clusterd.Key("mine"), 10 * SLOWNESS) == [1]
+
+
+def test_the_rules_are_those_of_the_code_that_was_declared_last(client: Client) -> None:
+    def started_after(**rules: Any) -> list[int]:
+        return [declare(client, "Shift", **rules), client.emit("early").started, client.emit("late").started]
+
+    assert [started_after(), started_after(on="early"), started_after(on="late")] == [[1, 0, 0], [2, 1, 0], [3, 0, 1]]
+    assert [started_after(on="early"), started_after(on="early"), started_after()] == [[4, 1, 0], [4, 1, 0], [5, 0, 0]]
+    for concurrency in 1, 2, 1:
+        declare(client, "Shift", concurrency=concurrency)
+    assert [client.instance(each)["phase"] for each in client.start_many("Shift", [{}] * 2)] == [None, "queued"]
+
+
+def test_older_code_with_the_same_rules_does_not_replace_newer_code(client: Client) -> None:
+    async def newer(ctx: Context, event: str) -> None:
+        pass
+
+    assert [declare(client, "Steady", each, on="steady") for each in (idle, newer, idle)] == [1, 2, 1]
+
+
+@dataclasses.dataclass
+class Plan:
+    tenant: str = "free"
+
+
+class Invoice(pydantic.BaseModel):
+    tenant_id: str = pydantic.Field(alias="tenantId")
+    region: str = "eu"
+    plan: Plan
+
+
+async def bill(ctx: Context, value: Invoice, key: Plan | None = None) -> None:
+    pass
+
+
+@pytest.mark.parametrize("path, message", [
+    ("value.tenant_id", "Invoice has no member 'tenant_id' in JSON; its members are tenantId, region, plan"),
+    ("key.tenat", "Plan has no member 'tenat'"),
+    ("value.tenantId.first", "str has no member 'first'"),
+    ("value.region", "cannot see the default of Invoice.region"),
+    ("value.plan.tenant", "cannot see the default of Plan.tenant"),
+])
+def test_a_path_that_the_cluster_cannot_follow_is_refused(client: Client, path: str, message: str) -> None:
+    with pytest.raises(TypeError, match=message):
+        declare(client, "Bill", bill, limit_by=path, concurrency=1)
+
+
+@pytest.mark.parametrize("path, queue", [("value.tenantId", "Bill[a]"), ("key.tenant", "Bill[free]")])
+def test_a_path_reads_an_alias_and_the_default_of_a_dataclass(client: Client, path: str, queue: str) -> None:
+    declare(client, "Bill", bill, on="billed", limit_by=path, concurrency=1)
+    client.emit("billed", Invoice(tenantId="a", plan=Plan()), key={})
+    assert next(client.instances(workflow="Bill"))["queue"] == queue
+
+
+def test_an_instance_without_its_value_of_limit_by_cannot_run_outside_the_limits(client: Client) -> None:
+    declare(client, "Large", on="large", limit_by="value.tenant", concurrency=1)
+    client.emit("large", {"tenant": "a", "text": "x" * 1_100_000}, key="a")
+    [failed] = client.instances(workflow="Large")
+    assert "is encrypted or larger than the setting value_max" in failed["error"]
+    for action in client.retry, client.fork:
+        with pytest.raises(clusterd.APIError, match="outside the limits"):
+            action(failed["id"])
+    declare(client, "Large", on="large", limit_by="key", concurrency=1)
+    assert client.instance(client.fork(failed["id"]))["queue"] == "Large[a]"
+
+
+def test_a_task_cancels_a_queued_instance_on_an_event(node: Node, client: Client) -> None:
+    canceller = clusterd.Worker()
+
+    @canceller.task(on="export.cancelled")
+    def cancel_export(key: str) -> None:
+        for state in "running", "paused":
+            for row in client.instances(workflow="Export", state=state):
+                if row["args"]["key"] == key:
+                    client.cancel(row["id"])
+
+    node.serve(canceller)
+    declare(client, "Export", on="export.wanted", concurrency=1)
+    for key in "ab":
+        client.emit("export.wanted", key=key)
+    queued, running = client.instances(workflow="Export")
+    assert queued["phase"] == "queued"
+    client.emit("export.cancelled", key="b")
+    until(lambda: client.instance(queued["id"])["state"] == "cancelled")
+    assert client.instance(running["id"])["state"] == "running"
