@@ -67,3 +67,10 @@ target_link_libraries(clusterd-bench-streams PRIVATE clusterd_flags libclusterd 
 # For usage.sh.
 add_executable(clusterd-bench-usage usage.c)
 target_link_libraries(clusterd-bench-usage PRIVATE clusterd_daemon)
+
+# For features. The target bench-features builds all that it runs.
+add_executable(bench-native timing/drivers/native.c)
+target_link_libraries(bench-native PRIVATE clusterd_flags libclusterd)
+add_executable(bench-sqlite timing/drivers/sqlite_server.c)
+target_link_libraries(bench-sqlite PRIVATE clusterd_flags PkgConfig::LIBEVENT_HTTPS PkgConfig::LIBEVENT PkgConfig::SQLITE)
+add_custom_target(bench-features DEPENDS clusterd clusterctl extension_store bench-native bench-sqlite)

@@ -1,0 +1,1 @@
+"""The benchmark of all features, which tools/bench/features starts."""

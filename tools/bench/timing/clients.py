@@ -1,0 +1,104 @@
+"""Hands calls to the drivers, which are the programs in drivers/ that make them and time them.
+
+A driver keeps its connections open between calls. A request is a list of words, which are separated by the byte 0x1f
+and end with a NUL. The reply is a line `FAILED SECONDS CPU MEMORY SIZE`, followed by SIZE bytes of output. CPU and
+MEMORY are those of a program that the driver has run, or else 0.
+"""
+
+import ast
+import json
+import os
+import select
+import shlex
+import subprocess
+import sys
+from contextlib import ExitStack
+from dataclasses import dataclass
+from pathlib import Path
+
+from .processes import TIMEOUT_SECONDS, Failure, Meter, start
+from .site import DRIVERS, Site
+
+DRIVER_OF = {"clusterctl": "native", "slurm": "native", "c": "native", "http": "python", "python": "python",
+             "typescript": "typescript", "web": "web"}
+
+
+@dataclass(frozen=True)
+class Reply:
+    seconds: float
+    cpu: float
+    memory: int
+    output: str
+
+
+class Clients:
+    """The clients of one site. Each driver starts with its first call."""
+
+    def __init__(self, stack: ExitStack, site: Site) -> None:
+        self.stack = stack
+        self.site = site
+        self.drivers: dict[str, subprocess.Popen[bytes]] = {}
+
+    def call(self, interface: str, text: str) -> Reply:
+        """Makes the call that a row's text describes."""
+        match interface:
+            case "clusterctl":
+                words = ["run", "clusterctl", *shlex.split(text)]
+            case "slurm":
+                words = ["run", *shlex.split(text)]
+            case "c":
+                words = shlex.split(text)
+            case "http":
+                words = ["http", *text.split(" ", 2)]
+            case "python" | "typescript":
+                words = ["sdk", sdk_call(text)]
+            case _:
+                words = ["page", text]
+        return self.ask(DRIVER_OF[interface], words)
+
+    def sqlite(self, interface: str, statements: str, times: int) -> Reply:
+        """Runs statements in the baseline's database, with the kind of client that the interface has."""
+        if interface not in ("clusterctl", "slurm"):
+            return self.ask(DRIVER_OF[interface], ["sqlite", statements, str(times)])
+        (self.site.directory / "baseline.sql").write_text(f"{statements};\n" * times)
+        return self.ask("native", ["run", "sqlite3", "-bail", "baseline.db", "<baseline.sql"])
+
+    def tool(self, command: str) -> Reply:
+        return self.ask("native", ["run", "sh", "-ec", command])
+
+    def ask(self, name: str, words: list[str]) -> Reply:
+        if name not in self.drivers:
+            self.drivers[name] = start(self.stack, self.command(name), self.site.directory, self.site.environment,
+                                       stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+            self.ask(name, ["sqlite", "SELECT 1", "1"])  # The start of the driver is no part of a call.
+        driver = self.drivers[name]
+        assert driver.stdin and driver.stdout
+        meter = Meter(driver.pid)
+        driver.stdin.write("\x1f".join(words).encode() + b"\0")
+        driver.stdin.flush()
+        answered = select.select([driver.stdout], [], [], TIMEOUT_SECONDS)[0]
+        if not answered or not (header := driver.stdout.readline()):
+            self.drivers.pop(name).terminate()
+            raise Failure(f"the driver {name} gave no reply")
+        failed, seconds, cpu, memory, size = header.split()
+        output = driver.stdout.read(int(size)).decode(errors="replace")
+        if int(failed):
+            raise Failure(output[-600:].strip())
+        return Reply(float(seconds), float(cpu) or meter.cpu(), int(memory) or meter.memory(), output)
+
+    def command(self, name: str) -> list[str | Path]:
+        match name:
+            case "native":
+                return [self.site.programs.native]
+            case "python":
+                return [sys.executable, DRIVERS / "python.py"]
+            case _:
+                return ["node", os.fspath(DRIVERS / f"{name}.mjs")]
+
+
+def sdk_call(text: str) -> str:
+    """Turns `method(1, name=2)` into the JSON `["method", [1], {"name": 2}]`."""
+    call = ast.parse(text, mode="eval").body
+    assert isinstance(call, ast.Call)
+    options = {keyword.arg: ast.literal_eval(keyword.value) for keyword in call.keywords}
+    return json.dumps([ast.unparse(call.func), [ast.literal_eval(argument) for argument in call.args], options])
