@@ -1,4 +1,4 @@
-# Tests of tools/demo and tools/check, and of the scripts behind tools/test.
+# Tests of tools/demo, tools/check and tools/bench/features, and of the scripts behind tools/test.
 add_test(NAME tools/targets COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/targets.sh)
 add_test(NAME tools/each_test COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/each_test.sh $<TARGET_FILE:test-cost>)
 add_test(NAME tools/skips COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/skips.sh)
@@ -6,3 +6,7 @@ add_test(NAME tools/check COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/check.sh)
 set_tests_properties(tools/skips tools/check PROPERTIES SKIP_RETURN_CODE 77)
 add_test(NAME tools/demo
   COMMAND ${own_network} bash ${CMAKE_CURRENT_SOURCE_DIR}/demo.sh $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl>)
+add_test(NAME tools/features
+  COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/features.py ${CMAKE_BINARY_DIR} $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl>
+          $<TARGET_FILE:extension_store> $<TARGET_FILE:bench-native> $<TARGET_FILE:bench-sqlite>)
+set_tests_properties(tools/features PROPERTIES TIMEOUT 300)

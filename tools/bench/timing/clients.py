@@ -16,7 +16,7 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 
-from .processes import TIMEOUT_SECONDS, Failure, Meter, start
+from .processes import TIMEOUT_SECONDS, Failure, Meter, start, stop
 from .site import DRIVERS, Site
 
 DRIVER_OF = {"clusterctl": "native", "slurm": "native", "c": "native", "http": "python", "python": "python",
@@ -78,13 +78,17 @@ class Clients:
         driver.stdin.flush()
         answered = select.select([driver.stdout], [], [], TIMEOUT_SECONDS)[0]
         if not answered or not (header := driver.stdout.readline()):
-            self.drivers.pop(name).terminate()
+            self.close(name)
             raise Failure(f"the driver {name} gave no reply")
         failed, seconds, cpu, memory, size = header.split()
         output = driver.stdout.read(int(size)).decode(errors="replace")
         if int(failed):
             raise Failure(output[-600:].strip())
         return Reply(float(seconds), float(cpu) or meter.cpu(), int(memory) or meter.memory(), output)
+
+    def close(self, name: str) -> None:
+        if driver := self.drivers.pop(name, None):
+            stop(driver)
 
     def command(self, name: str) -> list[str | Path]:
         match name:

@@ -63,8 +63,12 @@ def prepare(stack: ExitStack, options: argparse.Namespace, typescript: bool) -> 
 
 
 def run(selected: list[tuple[Row, str]], all_clients: list[Clients], repeats: int) -> list[Result]:
+    """The web UI's pages come first, so that the browsers can end before they disturb the other rows."""
     results = []
-    for row, interface in selected:
+    for row, interface in sorted(selected, key=lambda pair: pair[1] != "web"):
+        if interface != "web":
+            for clients in all_clients:
+                clients.close("web")
         began = time.monotonic()
         try:
             results.append(measure(row, interface, all_clients, repeats))

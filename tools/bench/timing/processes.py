@@ -26,7 +26,7 @@ def start(stack: ExitStack, command: Sequence[str | Path], directory: Path, envi
 def stop(process: subprocess.Popen[bytes]) -> None:
     process.terminate()
     try:
-        process.communicate(timeout=20)
+        process.wait(timeout=20)
     except subprocess.TimeoutExpired:
         process.kill()
         process.wait()
