@@ -8,6 +8,7 @@ import subprocess
 import sys
 import unittest
 from pathlib import Path
+from typing import Any
 
 BENCH = Path(__file__).resolve().parents[2] / "tools/bench"
 sys.path.insert(0, str(BENCH))
@@ -18,8 +19,8 @@ from timing.rows import ROWS  # noqa: E402
 USUAL = Sample(seconds=0.01, baseline=0.01, node_cpu=0.005, client_cpu=0.005, memory=10 * MIB)
 
 
-def result(name: str = "row", linear: bool = False, usual: Sample = USUAL, **large: float) -> Result:
-    changed = Sample(**dataclasses.asdict(usual) | large)
+def result(name: str = "row", linear: bool = False, usual: Sample = USUAL, **large: Any) -> Result:
+    changed = dataclasses.replace(usual, **large)
     return Result(name, "http", "SQLite", linear, {1: usual, 10: usual, 100: changed})
 
 

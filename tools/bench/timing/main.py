@@ -94,8 +94,9 @@ def main() -> int:
         all_clients = prepare(stack, options, any(interface == "typescript" for _, interface in selected))
         results = run(selected, all_clients, options.repeats)
         print(table(results))
-        print(f"\n{len(results)} rows, {sum(bool(marks(result)) for result in results)} marked, "
-              f"{len(selected) - len(results)} failed, seed {options.seed}, {time.monotonic() - began:.0f} s", flush=True)
+        marked = sum(bool(marks(result)) for result in results)
+        print(f"\n{len(results)} rows, {marked} marked, {len(selected) - len(results)} failed, seed {options.seed}, "
+              f"{time.monotonic() - began:.0f} s", flush=True)
         if options.hold:
             signal.pause()
     return int(len(results) < len(selected))

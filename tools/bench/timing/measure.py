@@ -2,7 +2,6 @@
 
 import re
 import shutil
-import textwrap
 import time
 from collections.abc import Sequence
 from string import Template
@@ -57,7 +56,7 @@ def sample(row: Row, interface: str, clients: Clients) -> Sample:
     evidence = site.shell(fill(row.check.after)) if row.check.after else reply.output
     pattern, times = fill(row.check.pattern), int(fill(row.check.times))
     if (found := len(re.findall(pattern, evidence))) < times:
-        raise Failure(f"{pattern[:80]!r} occurs {found} times, not {times}, in: {textwrap.shorten(evidence[:999], 400)}")
+        raise Failure(f"{pattern[:80]!r} occurs {found} times, not {times}, in: {evidence[:400]!r}")
     if row.cleanup:
         site.shell(fill(row.cleanup))
 

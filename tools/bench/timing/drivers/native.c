@@ -100,7 +100,8 @@ static int print_reply(int code, struct clusterd_reply **reply)
 {
 	if (code == 0) {
 		struct clusterd_topic topic;
-		fputs(clusterd_reply_topic(*reply, &topic) ? topic.name : clusterd_reply_value(*reply, nullptr), output);
+		fputs(clusterd_reply_topic(*reply, &topic) ? topic.name : clusterd_reply_value(*reply, nullptr),
+		      output);
 		clusterd_reply_destroy(*reply);
 	}
 	return code;
@@ -192,36 +193,37 @@ static int run_job(char **words)
 
 /* Each row has the name of an operation, and the expression that performs it with the words `w`. */
 #define END TIMEOUT_MS, &error
-#define OPERATIONS(X)                                                                                         \
-	X(run, run(w))                                                                                        \
-	X(sqlite, sqlite(w))                                                                                  \
-	X(key_put, clusterd_key_put(client, w[0], w[1], strlen(w[1]), 0, CLUSTERD_ALWAYS, &id, END))     \
-	X(key_get, print_text(clusterd_key_get(client, w[0], &text, &size, &id, END), &text))                 \
-	X(key_delete, clusterd_key_delete(client, w[0], CLUSTERD_ALWAYS, &id, END))                      \
-	X(key_list, key_list(w))                                                                              \
-	X(watch, watch(w))                                                                                    \
-	X(transaction, transaction(w))                                                                        \
-	X(lease_grant, clusterd_lease_grant(client, 3'600'000, w[0], &id, END))                               \
-	X(lease_keep, clusterd_lease_keep(client, number(w[0]), END))                                         \
-	X(lease_revoke, clusterd_lease_revoke(client, number(w[0]), END))                                     \
-	X(lock, contend(clusterd_lock_create, w[0]))                                                          \
-	X(campaign, contend(clusterd_campaign_create, w[0]))                                                  \
-	X(topic_lookup, print_reply(clusterd_topic_lookup(client, w[0], false, &reply, END), &reply))         \
-	X(register, send_source(clusterd_register, w[0]))                                                     \
-	X(workflow_start, clusterd_workflow_start(client, w[0], w[1], w[2], &id, END))                        \
-	X(workflow_run, print_text(clusterd_workflow_run(client, w[0], w[1], &text, END), &text))             \
-	X(workflow_wait, print_text(clusterd_workflow_wait(client, number(w[0]), &text, END), &text))         \
-	X(workflow_signal, clusterd_workflow_signal(client, number(w[0]), w[1], nullptr, w[2], END))          \
-	X(workflow_cancel, clusterd_workflow_cancel(client, number(w[0]), END))                               \
-	X(workflow_delete, clusterd_workflow_delete(client, number(w[0]), END))                               \
-	X(job_run, send_source(clusterd_job_run, w[0]))                                                       \
-	X(job_dispatch, run_job(w))                                                                           \
-	X(job_stop, clusterd_job_stop(client, number(w[0]), END))                                             \
-	X(query, print_reply(clusterd_query(client, w[0], nullptr, 0, &reply, END), &reply))                  \
-	X(catalog_list, print_text(clusterd_catalog_list(client, w[0], &text, END), &text))                   \
-	X(members, print_text(clusterd_members(client, &text, END), &text))                                   \
-	X(status, print_text(clusterd_status(client, &text, END), &text))                                     \
-	X(rpc, print_text(clusterd_client_rpc(client, nullptr, w[0], w[1], w[2], strlen(w[2]), &text, &size, END), &text))
+#define OPERATIONS(X)                                                                                 \
+	X(run, run(w))                                                                                \
+	X(sqlite, sqlite(w))                                                                          \
+	X(key_put, clusterd_key_put(client, w[0], w[1], strlen(w[1]), 0, CLUSTERD_ALWAYS, &id, END))  \
+	X(key_get, print_text(clusterd_key_get(client, w[0], &text, &size, &id, END), &text))         \
+	X(key_delete, clusterd_key_delete(client, w[0], CLUSTERD_ALWAYS, &id, END))                   \
+	X(key_list, key_list(w))                                                                      \
+	X(watch, watch(w))                                                                            \
+	X(transaction, transaction(w))                                                                \
+	X(lease_grant, clusterd_lease_grant(client, 3'600'000, w[0], &id, END))                       \
+	X(lease_keep, clusterd_lease_keep(client, number(w[0]), END))                                 \
+	X(lease_revoke, clusterd_lease_revoke(client, number(w[0]), END))                             \
+	X(lock, contend(clusterd_lock_create, w[0]))                                                  \
+	X(campaign, contend(clusterd_campaign_create, w[0]))                                          \
+	X(topic_lookup, print_reply(clusterd_topic_lookup(client, w[0], false, &reply, END), &reply)) \
+	X(register, send_source(clusterd_register, w[0]))                                             \
+	X(workflow_start, clusterd_workflow_start(client, w[0], w[1], w[2], &id, END))                \
+	X(workflow_run, print_text(clusterd_workflow_run(client, w[0], w[1], &text, END), &text))     \
+	X(workflow_wait, print_text(clusterd_workflow_wait(client, number(w[0]), &text, END), &text)) \
+	X(workflow_signal, clusterd_workflow_signal(client, number(w[0]), w[1], nullptr, w[2], END))  \
+	X(workflow_cancel, clusterd_workflow_cancel(client, number(w[0]), END))                       \
+	X(workflow_delete, clusterd_workflow_delete(client, number(w[0]), END))                       \
+	X(job_run, send_source(clusterd_job_run, w[0]))                                               \
+	X(job_dispatch, run_job(w))                                                                   \
+	X(job_stop, clusterd_job_stop(client, number(w[0]), END))                                     \
+	X(query, print_reply(clusterd_query(client, w[0], nullptr, 0, &reply, END), &reply))          \
+	X(catalog_list, print_text(clusterd_catalog_list(client, w[0], &text, END), &text))           \
+	X(members, print_text(clusterd_members(client, &text, END), &text))                           \
+	X(status, print_text(clusterd_status(client, &text, END), &text))                             \
+	X(rpc,                                                                                        \
+	  print_text(clusterd_client_rpc(client, nullptr, w[0], w[1], w[2], strlen(w[2]), &text, &size, END), &text))
 
 static int perform(const char *operation, char **w)
 {
@@ -261,9 +263,9 @@ static void serve(char *request)
 	fflush(output);
 	off_t size = lseek(fileno(output), 0, SEEK_END);
 	double cpu = (double)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) +
-		     (double)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6;
+	             (double)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6;
 	dprintf(STDOUT_FILENO, "%d %.9f %.6f %ld %jd\n", code != 0, seconds, cpu, usage.ru_maxrss * 1024,
-		(intmax_t)size);
+	        (intmax_t)size);
 	for (off_t sent = 0; sent < size;)
 		if (sendfile(STDOUT_FILENO, fileno(output), &sent, (size_t)(size - sent)) <= 0)
 			err(1, "cannot reply");
@@ -275,9 +277,8 @@ int main(void)
 	const char *port = getenv("BENCH_SQLITE_PORT");
 	if (!port)
 		errx(1, "tools/bench/features starts this program");
-	struct sockaddr_in address = {.sin_family = AF_INET,
-				      .sin_port = htons((uint16_t)number(port)),
-				      .sin_addr = {htonl(INADDR_LOOPBACK)}};
+	struct sockaddr_in address = {
+		.sin_family = AF_INET, .sin_port = htons((uint16_t)number(port)), .sin_addr = {htonl(INADDR_LOOPBACK)}};
 	baseline = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	if (baseline < 0 || connect(baseline, (struct sockaddr *)&address, sizeof address) ||
 	    setsockopt(baseline, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)))

@@ -18,7 +18,7 @@ static void append_row(sqlite3_str *json, sqlite3_stmt *statement)
 	for (int i = 0; i < sqlite3_column_count(statement); i++) {
 		const char *quote = sqlite3_column_type(statement, i) == SQLITE_TEXT ? "\"" : "";
 		sqlite3_str_appendf(json, "%c\"%s\":%s%s%s", i ? ',' : '{', sqlite3_column_name(statement, i), quote,
-				    sqlite3_column_text(statement, i), quote);
+		                    sqlite3_column_text(statement, i), quote);
 	}
 	sqlite3_str_appendchar(json, 1, '}');
 }
@@ -45,10 +45,10 @@ static void serve(struct evhttp_request *request, void *database)
 {
 	bool page = evhttp_request_get_command(request) == EVHTTP_REQ_GET;
 	int status = page ? HTTP_OK
-			  : execute(database, evhttp_request_get_input_buffer(request),
-				    evhttp_request_get_output_buffer(request));
+	                  : execute(database, evhttp_request_get_input_buffer(request),
+	                            evhttp_request_get_output_buffer(request));
 	evhttp_add_header(evhttp_request_get_output_headers(request), "Content-Type",
-			  page ? "text/html" : "application/json");
+	                  page ? "text/html" : "application/json");
 	evhttp_send_reply(request, status, nullptr, nullptr);
 }
 

@@ -40,7 +40,9 @@ async function sdk(method, values, { take = Infinity, ...options }) {
 async function sqlite(statements, times) {
   const target = { host: "127.0.0.1", port: process.env.BENCH_SQLITE_PORT, method: "POST" };
   for (let i = 0; i < times; i++) {
-    const response = await new Promise((resolve, reject) => request(target, resolve).on("error", reject).end(statements));
+    const response = await new Promise((resolve, reject) =>
+      request(target, resolve).on("error", reject).end(statements),
+    );
     if (response.statusCode !== 200) throw new Error(`SQLite has refused ${statements}`);
     await json(response);
   }

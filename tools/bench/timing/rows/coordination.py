@@ -38,7 +38,7 @@ READS = [
 ]
 
 WRITES = [
-    Row("kv put", WRITE_VALUE, Finds("^[a-z]{$n}$$", after="clusterctl kv get $u"), unit=2000, linear=True,
+    Row("kv put", WRITE_VALUE, Finds("^[a-z]{$n}$$", after="clusterctl kv get $u"), unit=1000, linear=True,
         clusterctl="kv put $u $text", http="PUT /v1/kv/$u $text", sdk="put('$u', '$text')", c="key_put $u $text"),
     Row("kv delete", write(), stored(OWN_KEY, "0"), before="clusterctl kv put $u value",
         clusterctl="kv delete $u", http="DELETE /v1/kv/$u", sdk="delete('$u')", c="key_delete $u"),

@@ -8,12 +8,15 @@ OWN = "pi_instance WHERE key = '$u'"
 BATCH = "instance_label JOIN pi_instance ON id = instance WHERE name = 'batch' AND value = '$u'"
 BATCH_FILTER = "labels=%7B%22batch%22:%22$u%22%7D"
 SOURCE = "sed s/NAME/$u/g template.flow | tee $u.flow"
+NEWEST_FORK = """fork=$$(clusterctl sql --format csv 'SELECT instance FROM instance_fork WHERE instance > $it')
+    clusterctl workflow wait $$(echo "$$fork" | tail -n 1 | tr -dc 0-9)"""
 SEARCH = Sql("SQLite searches as many rows", "SELECT * FROM record WHERE id <= $history AND instr(body, 'rare-1')")
 
 READS = [
     Row("workflow list, a page", READ, Finds("Echo", "40"),
         clusterctl="workflow list --limit 100", http="GET /v1/instances?limit=100",
-        sdk="instances(take=100)", web="#/workflows"),
+        sdk="instances(limit=100)",
+        typescript="instances(take=100)", web="#/workflows"),
     Row("workflow list, all", READ, Finds("common-", "$n"), unit=200, linear=True,
         clusterctl="workflow list --limit $n --label kind=common -o jsonl",
         http="PAGES /v1/instances?limit=1000&labels=%7B%22kind%22:%22common%22%7D",
@@ -24,6 +27,9 @@ READS = [
     Row("workflow list by label", READ, Finds("Echo", "10"),
         clusterctl="workflow list --label kind=rare", http="GET /v1/instances?labels=%7B%22kind%22:%22rare%22%7D",
         sdk="instances(labels={'kind': 'rare'})"),
+    Row("workflow list by label, in a namespace", READ, Finds("Echo", "10"),
+        clusterctl="--namespace default workflow list --label kind=rare",
+        http="GET /ns/default/v1/instances?labels=%7B%22kind%22:%22rare%22%7D"),
     Row("workflow list by key prefix", READ, Finds("Echo", "10"),
         clusterctl="workflow list --key-prefix rare-", http="GET /v1/instances?key_prefix=rare-",
         sdk="instances(key_prefix='rare-')"),
@@ -31,10 +37,10 @@ READS = [
         clusterctl="workflow list --error exit", http="GET /v1/instances?error=exit", sdk="instances(error='exit')"),
     Row("workflow list by wait", READ, Finds("Await", "20"),
         clusterctl="workflow list --waiting signal --limit 20", http="GET /v1/instances?waiting=signal&limit=20",
-        sdk="instances(waiting='signal', take=20)"),
+        sdk="instances(waiting='signal', limit=20)", typescript="instances(waiting='signal', take=20)"),
     Row("workflow search in keys", SEARCH, Finds("Echo"), linear=True,
         clusterctl="workflow list --key-contains are-1", http="GET /v1/instances?key_contains=are-1"),
-    Row("workflow count", SCAN, Finds("[1-9]"), linear=True,
+    Row("workflow count", SCAN, Finds("[2-9]\\d\\d"), linear=True,
         clusterctl="workflow count", http="GET /v1/instance-counts", sdk="count()"),
     Row("workflow count by process", SCAN, Finds("Echo"), linear=True,
         clusterctl="workflow count --by process", http="GET /v1/instance-counts?by=process"),
@@ -113,11 +119,11 @@ WRITES = [
     Row("workflow cancel many", write("$n"), stored(f"{BATCH} AND state = 'cancelled'", "$n"), unit=5, linear=True,
         before=AWAIT_MANY, clusterctl="workflow cancel --all --yes --label batch=$u",
         http=f"POST /v1/bulk/cancel?limit=1000&{BATCH_FILTER}", sdk="bulk('cancel', labels={'batch': '$u'})"),
-    Row("workflow fork", write("$n"), Finds("[1-9]"), unit=10, linear=True,
-        cleanup="clusterctl workflow wait $$(clusterctl sql --format csv 'SELECT max(instance) FROM instance_fork' | tail -1)",
+    Row("workflow fork", write("$n"), Finds("chained $n", after=NEWEST_FORK), unit=10, linear=True,
+        before="clusterctl sql --format csv 'SELECT coalesce(max(instance), 0) FROM instance_fork' | tail -n 1",
         clusterctl="workflow fork $chain --from $n", http='POST /v1/instances/$chain/fork {"from":$n}',
         sdk="fork($chain, from_ref=$n)"),
-    Row("workflow emit", write(), Finds("0"),
+    Row("workflow emit", write(), Finds("(?i)woke|start|signal"),
         clusterctl="workflow emit happened 1 -o json", http='POST /v1/events/happened {"value":1}',
         sdk="emit('happened', 1)"),
     Row("workflow request", write(commits="2"), Finds("answered $n"), unit=100, linear=True,
