@@ -18,12 +18,11 @@
 #include <sys/statvfs.h>
 #include <time.h>
 
-#define CACHED_STATEMENTS 16
-#define CACHED_SQL_SIZE 4096      /* longer texts are not kept */
+#define CACHED_STATEMENTS 64
+#define CACHED_BYTES (1 << 20)    /* This is the most memory that the cached statements of one reader use together. */
 #define SQL_SIZE_MAX (1 << 20)
 #define VALUE_SIZE_MAX (16 << 20) /* of one text or blob, stored or made by a function */
 #define STEPS_BETWEEN_LOOKS 50    /* of SQLite's virtual machine, at the clock; a step may process 16 MiB */
-#define LOOKS_BETWEEN_ROOM 20     /* of those, at the disk too */
 #define BUSY_TIMEOUT_MS 1000
 #define ROOM_LEFT ((uint64_t)128 << 20) /* bytes that temporary files leave on their disk: twice what a node keeps in reserve */
 #define ROOM_SMALL ((uint64_t)16 << 20) /* of which a query may take so much all the same */
@@ -34,6 +33,7 @@ struct cached {
 	char *sql;
 	sqlite3_stmt *statement;
 	uint64_t used; /* count of queries when it was used last */
+	size_t size;   /* This is the memory of the text and the statement. */
 };
 
 struct query_reader {
@@ -45,7 +45,7 @@ struct query_reader {
 	char *temporary;     /* the directory where SQLite puts what does not fit into memory; NULL: not known */
 	uint64_t room_least; /* bytes free there: with less the query ends */
 	bool lacks_room;     /* it has */
-	unsigned looks;
+	int64_t room_checked_ms;
 	struct functions functions;
 	bool (*unwanted)(const void *context);
 	const void *context;
@@ -123,13 +123,17 @@ static void limit_room(struct query_reader *reader)
 	uint64_t room = free_room(reader);
 	uint64_t least = room > ROOM_SMALL ? room - ROOM_SMALL : 0;
 	reader->room_least = least < ROOM_LEFT ? least : ROOM_LEFT;
+	reader->room_checked_ms = monotonic_ms();
 }
 
+/* The free space is checked once in each millisecond, in which a query cannot write much. */
 static int has_to_end(void *context)
 {
 	struct query_reader *reader = context;
-	reader->lacks_room = ++reader->looks % LOOKS_BETWEEN_ROOM == 0 && free_room(reader) < reader->room_least;
-	return reader->lacks_room || monotonic_ms() >= reader->deadline_ms || is_unwanted(reader);
+	int64_t now = monotonic_ms();
+	reader->lacks_room = now != reader->room_checked_ms && free_room(reader) < reader->room_least;
+	reader->room_checked_ms = now;
+	return reader->lacks_room || now >= reader->deadline_ms || is_unwanted(reader);
 }
 
 /* The directory that SQLite chooses, which is named by the path of a file that it would make there. */
@@ -216,14 +220,19 @@ void query_reader_heed(struct query_reader *reader, bool (*unwanted)(const void 
 	reader->context = context;
 }
 
+static void forget(struct cached *cached)
+{
+	sqlite3_finalize(cached->statement);
+	mem_free(cached->sql);
+	*cached = (struct cached){};
+}
+
 void query_reader_close(struct query_reader *reader)
 {
 	if (reader == NULL)
 		return;
-	for (int i = 0; i < CACHED_STATEMENTS; i++) {
-		sqlite3_finalize(reader->cache[i].statement);
-		mem_free(reader->cache[i].sql);
-	}
+	for (int i = 0; i < CACHED_STATEMENTS; i++)
+		forget(&reader->cache[i]);
 	int code = sqlite3_close(reader->database);
 	assert(code == SQLITE_OK);
 	functions_finish(&reader->functions);
@@ -365,19 +374,36 @@ static int prepare(struct query_reader *reader, const char *sql, msec time_limit
 	return 0;
 }
 
-/* From the cache, or prepared and put there in place of what was not used for longest. */
+/* Evicts the least recently used statements until one of this size fits, and returns the free entry. */
+static struct cached *make_room(struct query_reader *reader, size_t size)
+{
+	assert(size <= CACHED_BYTES);
+	for (;;) {
+		struct cached *unused = nullptr, *oldest = nullptr;
+		size_t total = size;
+		for (struct cached *cached = reader->cache; cached < reader->cache + CACHED_STATEMENTS; cached++) {
+			total += cached->size;
+			if (cached->sql == nullptr)
+				unused = cached;
+			else if (oldest == nullptr || cached->used < oldest->used)
+				oldest = cached;
+		}
+		if (unused != nullptr && total <= CACHED_BYTES)
+			return unused;
+		forget(oldest);
+	}
+}
+
+/* Takes the statement from the cache, or prepares it and puts it there. One that is too large goes to `spare`. */
 static int find_statement(struct query_reader *reader, const char *sql, msec time_limit, struct cached *spare,
                           struct cached **ret_cached, struct error *error)
 {
-	struct cached *oldest = &reader->cache[0];
 	for (struct cached *cached = reader->cache; cached < reader->cache + CACHED_STATEMENTS; cached++) {
 		if (cached->sql != NULL && strcmp(cached->sql, sql) == 0) {
 			cached->used = reader->count;
 			*ret_cached = cached;
 			return 0;
 		}
-		if (cached->used < oldest->used)
-			oldest = cached;
 	}
 	sqlite3_stmt *statement = NULL;
 	struct buffer rewritten = BUFFER_EMPTY;
@@ -388,15 +414,15 @@ static int find_statement(struct query_reader *reader, const char *sql, msec tim
 	buffer_finish(&rewritten);
 	if (result != 0)
 		return result;
-	if (strlen(sql) > CACHED_SQL_SIZE) {
+	size_t size = strlen(sql) + (size_t)sqlite3_stmt_status(statement, SQLITE_STMTSTATUS_MEMUSED, false);
+	if (size > CACHED_BYTES) {
 		*spare = (struct cached){.statement = statement};
 		*ret_cached = spare;
 		return 0;
 	}
-	sqlite3_finalize(oldest->statement);
-	mem_free(oldest->sql);
-	*oldest = (struct cached){.sql = mem_string(sql), .statement = statement, .used = reader->count};
-	*ret_cached = oldest;
+	struct cached *entry = make_room(reader, size);
+	*entry = (struct cached){.sql = mem_string(sql), .statement = statement, .used = reader->count, .size = size};
+	*ret_cached = entry;
 	return 0;
 }
 

@@ -326,7 +326,7 @@ static void many_different_statements_take_turns_in_the_cache(void **state)
 {
 	struct query_fixture *query = *state;
 	for (int round = 0; round < 3; round++) {
-		for (int i = 0; i < 40; i++) {
+		for (int i = 0; i < 100; i++) {
 			char *sql = mem_format("SELECT %d", i);
 			char *rows = mem_format("[[%d]]", i);
 			gives(query, sql, rows);
@@ -334,10 +334,47 @@ static void many_different_statements_take_turns_in_the_cache(void **state)
 			mem_free(rows);
 		}
 	}
-	char *sql = mem_format("SELECT 1 /* %*s */", 5000, "long");
+	char *sql = mem_format("SELECT 1 /* %*s */", 600'000, "too large for the cache");
 	gives(query, sql, "[[1]]");
 	gives(query, sql, "[[1]]");
 	mem_free(sql);
+}
+
+static int compilations;
+
+/* The reader looks up this page once for each statement that it compiles. */
+static int count_compilation(unsigned, void *, void *, void *sql)
+{
+	compilations += strstr(sql, "SELECT rootpage") != nullptr;
+	return 0;
+}
+
+static int trace_connection(sqlite3 *database, char **, const sqlite3_api_routines *)
+{
+	return sqlite3_trace_v2(database, SQLITE_TRACE_STMT, count_compilation, nullptr);
+}
+
+static int compilations_in_two_rounds(struct query_fixture *query, int statements, int size)
+{
+	compilations = 0;
+	for (int i = 0; i < 2 * statements; i++) {
+		char *sql = mem_format("SELECT /* %*d */ 1 AS one", size, i % statements);
+		gives(query, sql, "[[1]]");
+		mem_free(sql);
+	}
+	return compilations;
+}
+
+/* One command, such as `job status`, sends over 20 statements, and some have more than 4 kB. */
+static void the_cache_holds_many_long_statements_in_bounded_memory(void **state)
+{
+	struct query_fixture *query = *state;
+	query_reader_close(query->reader);
+	sqlite3_auto_extension((void (*)(void))trace_connection);
+	assert_int_equal(query_reader_open(query->fixture->path, &query->reader, &query->error), 0);
+	sqlite3_cancel_auto_extension((void (*)(void))trace_connection);
+	assert_int_equal(compilations_in_two_rounds(query, 40, 6000), 40);
+	assert_int_equal(compilations_in_two_rounds(query, 40, 60'000), 80);
 }
 
 static void cached_statement_follows_a_change_of_the_schema(void **state)
@@ -379,6 +416,7 @@ int main(void)
 		TEST(query_ends_before_the_disk_is_full),
 		TEST(reader_sees_commits_and_holds_nothing_open),
 		TEST(many_different_statements_take_turns_in_the_cache),
+		TEST(the_cache_holds_many_long_statements_in_bounded_memory),
 		TEST(cached_statement_follows_a_change_of_the_schema),
 		TEST(reader_of_no_catalog_is_an_error),
 	};
