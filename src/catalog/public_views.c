@@ -194,11 +194,13 @@ static void shadow_init(struct shadow *shadow, const char *name, unsigned kind)
 }
 
 /* The conditions are part of the column, and not only of a WHERE clause. SQLite could evaluate the caller's own
- * conditions before such a clause, and its errors quote values. */
+ * conditions before such a clause, and its errors quote values. No index serves such a column, so a caller that may read
+ * every namespace gets only the clause. */
 static void write_column(struct shadow *shadow, const char *column, struct buffer *sql)
 {
 	struct buffer value = BUFFER_EMPTY;
-	bool is_guarded = shadow->own.size != 0 && !namespace_column_is_index(&shadow->names, column);
+	bool is_guarded = shadow->own.size != 0 && (shadow->names.kind & VIEWS_UNCONFINED) == 0 &&
+	                  !namespace_column_is_index(&shadow->names, column);
 	namespace_table_write_value(&shadow->names, column, &value);
 	if (is_guarded)
 		buffer_format(sql, "iif(%s, ", buffer_string(&shadow->own));

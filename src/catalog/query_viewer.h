@@ -13,7 +13,14 @@ struct query_viewer {
 };
 
 /* The viewers of one kind need the same views, and so can share a connection. */
-enum { VIEWS_PUBLIC = 1, VIEWS_OF_DEFAULT = 2, VIEWS_OF_PREFIX = 4, VIEWS_OF_PERSON = 7, VIEW_KINDS };
+enum {
+	VIEWS_PUBLIC = 1,
+	VIEWS_OF_DEFAULT = 2,
+	VIEWS_OF_PREFIX = 4,
+	VIEWS_OF_PERSON = 7,
+	VIEWS_UNCONFINED = 8, /* The viewer has chosen its namespace, and could as well read any other. */
+	VIEW_KINDS = 16,
+};
 
 static inline unsigned query_viewer_kind(const struct query_viewer *viewer)
 {
@@ -21,7 +28,7 @@ static inline unsigned query_viewer_kind(const struct query_viewer *viewer)
 		return viewer->is_public ? VIEWS_PUBLIC : 0;
 	if (viewer->person[0] != '\0')
 		return VIEWS_OF_PERSON;
-	return (viewer->is_public ? VIEWS_PUBLIC : 0U) |
+	return (viewer->is_public ? VIEWS_PUBLIC : 0U) | (viewer->is_confined ? 0U : VIEWS_UNCONFINED) |
 	       (strcmp(viewer->namespace, NAMESPACE_DEFAULT) == 0 ? VIEWS_OF_DEFAULT : VIEWS_OF_PREFIX);
 }
 

@@ -225,12 +225,32 @@ static void an_analyzed_catalog_opens(void **state)
 	assert_string_equal(ask("SELECT id, args FROM job"), "[[1,null]]");
 }
 
+static const char *plan_in_default_namespace(bool is_confined, const char *sql)
+{
+	struct error error;
+	const struct query_viewer viewer = {.namespace = NAMESPACE_DEFAULT, .is_confined = is_confined};
+	query_reader_close(reader);
+	assert_int_equal(query_reader_open_for(fixture->path, &viewer, &reader, &error), 0);
+	return ask("EXPLAIN QUERY PLAN %s", sql);
+}
+
+/* A confined caller must not use the index, because its conditions would then see the values of other namespaces. */
+static void choosing_a_namespace_keeps_the_indexes(void **)
+{
+	const char *by_label = "SELECT instance FROM instance_label WHERE name = 'a' AND value = 'b'";
+	assert_non_null(strstr(plan_in_default_namespace(false, by_label), "(name=? AND value=?)"));
+	assert_non_null(
+		strstr(plan_in_default_namespace(false, "SELECT id FROM pi_instance WHERE key = 'a'"), "(key=?)"));
+	assert_null(strstr(plan_in_default_namespace(true, by_label), "(name=?"));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(exactly_the_documented_columns_are_public, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_person_reads_only_own_jobs_whole, setup, teardown),
 		cmocka_unit_test_setup_teardown(no_statement_reaches_the_real_tables, setup, teardown),
+		cmocka_unit_test_setup_teardown(choosing_a_namespace_keeps_the_indexes, setup, teardown),
 		cmocka_unit_test_setup_teardown(an_analyzed_catalog_opens, setup, teardown),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
