@@ -35,6 +35,17 @@ void clusterd_reply_destroy(struct clusterd_reply *reply)
 	mem_free(reply);
 }
 
+static void find_key_offsets(struct clusterd_reply *reply)
+{
+	size_t count = clusterd_reply_key_count(reply), at = 0;
+	if (count > 0)
+		reply->key_offsets = arena_alloc(&reply->arena, count * sizeof *reply->key_offsets);
+	for (size_t i = 0; i < count; i++) {
+		reply->key_offsets[i] = at;
+		reply_key(reply->response->keys->keys[i], reply, &at, &(struct clusterd_key){});
+	}
+}
+
 struct clusterd_reply *reply_unpack(const struct frame *frame, struct error *error)
 {
 	struct clusterd_reply *reply = mem_zero(sizeof *reply);
@@ -48,6 +59,7 @@ struct clusterd_reply *reply_unpack(const struct frame *frame, struct error *err
 	reply->response = (const Clusterd__Wire__Response *)message;
 	buffer_append_slice(&reply->payload, frame->payload);
 	buffer_string(&reply->payload);
+	find_key_offsets(reply);
 	return reply;
 }
 
@@ -143,8 +155,7 @@ bool reply_key(const Clusterd__Wire__Key *message, const struct clusterd_reply *
 
 void clusterd_reply_key(const struct clusterd_reply *reply, size_t index, struct clusterd_key *ret_key)
 {
-	size_t at = 0;
 	assert(index < clusterd_reply_key_count(reply));
-	for (size_t i = 0; i <= index; i++)
-		reply_key(reply->response->keys->keys[i], reply, &at, ret_key);
+	size_t at = reply->key_offsets[index];
+	reply_key(reply->response->keys->keys[index], reply, &at, ret_key);
 }

@@ -15,6 +15,7 @@ struct clusterd_reply {
 	uint32_t holds;
 	const Clusterd__Wire__Response *response;
 	struct buffer payload; /* terminated */
+	size_t *key_offsets;   /* In a list of keys, the value of each key begins at this offset of the payload. */
 	struct arena arena;
 };
 
