@@ -8,6 +8,14 @@ static bool is_direction_mark(uint32_t character)
 	return character == 0x061C || character == 0x200E || character == 0x200F;
 }
 
+size_t terminal_plain_size(struct slice text)
+{
+	size_t size = 0;
+	while (size < text.size && text.data[size] >= ' ' && text.data[size] <= '~')
+		size++;
+	return size;
+}
+
 struct slice terminal_next(struct slice *text)
 {
 	uint32_t character = 0;

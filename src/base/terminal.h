@@ -8,5 +8,7 @@
 /* Removes the first character from `text`, which must not be empty, and returns what to show for it. That is the character itself, or
  * U+FFFD for a control character other than tab and newline, for a bidirectional control, and for a byte that is not valid UTF-8. */
 struct slice terminal_next(struct slice *text);
+/* Returns the number of printable ASCII characters at the start of the text. Each is safe, and one column wide. */
+size_t terminal_plain_size(struct slice text);
 
 #endif

@@ -43,8 +43,8 @@ bool output_colour(FILE *file)
 size_t text_width(struct slice text)
 {
 	mbstate_t state = {0};
-	size_t width = 0;
-	size_t at = 0;
+	size_t width = terminal_plain_size(text);
+	size_t at = width;
 	while (at < text.size) {
 		wchar_t character;
 		size_t size = mbrtowc(&character, text.data + at, text.size - at, &state);
@@ -63,7 +63,10 @@ size_t text_width(struct slice text)
 
 static void append_line(struct slice text, size_t width_max, struct buffer *out)
 {
-	for (size_t columns = 0; text.size > 0; columns++) {
+	size_t plain = terminal_plain_size((struct slice){text.data, text.size < width_max ? text.size : width_max});
+	buffer_append(out, text.data, plain);
+	text = plain > 0 ? (struct slice){text.data + plain, text.size - plain} : text;
+	for (size_t columns = plain; text.size > 0; columns++) {
 		bool is_space = text.data[0] == '\n' || text.data[0] == '\t' || text.data[0] == '\r';
 		if (columns == width_max) {
 			buffer_append_string(out, "…");

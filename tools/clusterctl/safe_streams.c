@@ -50,9 +50,12 @@ static bool is_incomplete_character(struct slice text)
 	return true;
 }
 
-/* How many bytes at the start of the text pass although they are control characters; SIZE_MAX: the next write decides. */
+/* Returns how many bytes at the start of the text pass without terminal_next, or SIZE_MAX if the next write decides. */
 static size_t kept_size(const struct filter *filter, struct slice text)
 {
+	size_t plain = terminal_plain_size(text);
+	if (plain > 0)
+		return plain;
 	if (filter->colours)
 		return text.data[0] == '\r' ? 1 : colour_size(text);
 	if (text.data[0] != '\r')
