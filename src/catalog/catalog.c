@@ -91,7 +91,7 @@ static int migrate(struct catalog *catalog, int64_t version)
 		result = run(catalog, schema_current, "migrate");
 	while (result == 0 && version != 0 && version < CATALOG_SCHEMA_VERSION)
 		result = run(catalog, schema_migration((int)++version), "migrate");
-	int code = result == 0 ? guard_install(catalog->database) : SQLITE_OK;
+	int code = result == 0 && !catalog->is_scratch ? guard_install(catalog->database) : SQLITE_OK;
 	if (code != SQLITE_OK)
 		result = catalog_failure(catalog, code, "migrate");
 	if (result == 0)
@@ -181,13 +181,15 @@ static int set_up(struct catalog *catalog)
 	                 "PRAGMA foreign_keys = OFF;"
 	                 "PRAGMA recursive_triggers = OFF;",
 	                 "set up");
+	if (result == 0 && catalog->is_scratch)
+		result = run(catalog, "PRAGMA synchronous = OFF", "set up");
 	if (result == 0)
 		result = find_version(catalog, &version);
 	if (result == 0 && version == 0) /* an empty file takes these on, no other does */
 		result = run(catalog, "PRAGMA page_size = " STRING(PAGE_SIZE) "; PRAGMA auto_vacuum = INCREMENTAL", "set up");
 	if (result == 0)
 		result = use_wal(catalog);
-	if (result == 0)
+	if (result == 0 && !catalog->is_scratch)
 		result = run(catalog,
 		             "PRAGMA synchronous = NORMAL;"
 		             "PRAGMA journal_size_limit = " STRING(WAL_SIZE_KEPT) ";",
@@ -208,7 +210,8 @@ static int set_up(struct catalog *catalog)
 	return result == 0 ? guard_set_baseline(catalog) : result;
 }
 
-int catalog_open(const char *path, const char *vfs, struct catalog **ret_catalog, struct error *error)
+static int open_catalog(const char *path, const char *vfs, bool is_scratch, struct catalog **ret_catalog,
+                        struct error *error)
 {
 	sqlite3 *database;
 	struct wal_writes *writes;
@@ -218,6 +221,7 @@ int catalog_open(const char *path, const char *vfs, struct catalog **ret_catalog
 	struct catalog *catalog = mem_zero(sizeof *catalog);
 	catalog->database = database;
 	catalog->writes = writes;
+	catalog->is_scratch = is_scratch;
 	catalog->pending = pending_create(database);
 	sqlite3_busy_timeout(database, BUSY_TIMEOUT_MS);
 	result = set_up(catalog);
@@ -231,6 +235,16 @@ int catalog_open(const char *path, const char *vfs, struct catalog **ret_catalog
 	return 0;
 }
 
+int catalog_open(const char *path, const char *vfs, struct catalog **ret_catalog, struct error *error)
+{
+	return open_catalog(path, vfs, false, ret_catalog, error);
+}
+
+int catalog_open_scratch(const char *path, struct catalog **ret_catalog, struct error *error)
+{
+	return open_catalog(path, nullptr, true, ret_catalog, error);
+}
+
 void catalog_close(struct catalog *catalog)
 {
 	if (catalog == NULL)
@@ -240,7 +254,7 @@ void catalog_close(struct catalog *catalog)
 	key_buffer_finish(&catalog->keys);
 	mem_free(catalog->change_sizes.items);
 	/* The last connection that closes moves the WAL into the file; but not past a failure. */
-	if (catalog->failed != 0)
+	if (catalog->failed != 0 || catalog->is_scratch)
 		sqlite3_db_config(catalog->database, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
 	for (int i = 0; i < STATEMENT_COUNT; i++)
 		sqlite3_finalize(catalog->statements[i]);

@@ -30,6 +30,8 @@ struct catalog;
  * size and auto_vacuum=INCREMENTAL set at creation. `vfs`: name of a registered SQLite VFS, NULL for the default one.
  * ERR_VERSION: a newer program made it. ERR_CORRUPT: no database, or one that is not a catalog; it is left as it is. */
 int catalog_open(const char *path, const char *vfs, struct catalog **ret_catalog, struct error *error);
+/* Creates a catalog that its caller deletes after use. It is never synced, and has no guard against other programs. */
+int catalog_open_scratch(const char *path, struct catalog **ret_catalog, struct error *error);
 void catalog_close(struct catalog *catalog);
 const char *catalog_error(const struct catalog *catalog); /* text of the last failure */
 

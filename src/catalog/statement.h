@@ -232,6 +232,7 @@ struct catalog {
 	struct expiry_group *expiry_groups;        /* NULL until they are first needed */
 	struct expiry_mark expiry_mark;
 	int failed;                                /* the I/O error that ended this handle; 0: none */
+	bool is_scratch;                           /* See catalog_open_scratch. */
 	bool in_transaction;
 	bool foreign_write;        /* another program has changed the tables */
 	bool installing;           /* from catalog_expect_install to catalog_accept */

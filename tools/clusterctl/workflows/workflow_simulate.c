@@ -138,8 +138,8 @@ int with_scratch_catalog(struct context *context,
 	if (mkdtemp(directory) != NULL) {
 		struct catalog *catalog = NULL;
 		char *path = mem_format("%s/catalog.db", directory);
-		code = catalog_open(path, NULL, &catalog, &context->error) == 0 ? work(context, catalog, path, data)
-		                                                                : report(context);
+		code = catalog_open_scratch(path, &catalog, &context->error) == 0 ? work(context, catalog, path, data)
+		                                                                  : report(context);
 		if (catalog != NULL)
 			catalog_close(catalog);
 		mem_free(path);
