@@ -9,29 +9,32 @@
 #define BUSY_TIMEOUT_MS 5000
 #define LARGE_VALUE "\"$encoded\":" /* precedes the file to which an SDK has moved a value */
 
-/* A new table is searched unless it is listed here, because missing a reference would lose a file. */
+/* A new table is searched unless it is listed here, because missing a reference would lose a file. The third column
+ * lists the columns to search. It leaves out those in which a strict table can store only integers. */
 /* clang-format off */
 static const char tables_sql[] =
-	"SELECT name, EXISTS (SELECT 1 FROM pragma_table_info(s.name) WHERE name = 'instance') FROM sqlite_schema AS s"
+	"SELECT name, EXISTS (SELECT 1 FROM pragma_table_info(s.name) WHERE name = 'instance'),"
+	" (SELECT group_concat('\"' || name || '\"') FROM pragma_table_xinfo(s.name)"
+	"  WHERE type <> 'INTEGER' OR s.sql NOT GLOB '*) STRICT*') FROM sqlite_schema AS s"
 	" WHERE type = 'table' AND name NOT GLOB 'sqlite_*' AND name NOT IN ('kv_change', 'file', 'private_file', 'unit',"
 	" 'pi_history', 'session', 'allocation', 'definition_reference', 'stored_file', 'file_owner',"
 	" 'pi_usage', 'step_result', 'incomplete_task', 'remembered_key') ORDER BY name";
 
 /* The hash in the source of a job is that of its program, which an active job keeps. */
-#define KEPT_DEFINITIONS "SELECT NULL, name, 0, * FROM process WHERE kind <> 'job'" \
+#define KEPT_DEFINITIONS "WHERE kind <> 'job'" \
 	" OR (name, version) IN (SELECT name, version FROM job WHERE finished_ms IS NULL)"
 
 /* The first columns of a searched row say whose it is. */
 enum { ROW_INSTANCE, ROW_OWNER, ROW_INTERMEDIATE, ROW_REST };
-static const struct {
-	const char *table, *sql;
+static const struct searched_table {
+	const char *name, *first_columns, *condition;
 } special_tables[] = {
-	{"kv", "SELECT NULL, key, 0, value FROM kv"},
-	{"pi_instance", "SELECT id, process, 0, * FROM pi_instance"},
-	{"pi_call", "SELECT instance, process, kind NOT IN ('signal', 'restart'), * FROM pi_call"},
-	{"pi_checkpoint", "SELECT instance, NULL, 1, * FROM pi_checkpoint"},
-	{"job", "SELECT instance, name, ref IS NOT NULL AND finished_ms IS NOT NULL, * FROM job"},
-	{"process", KEPT_DEFINITIONS},
+	{"kv", "NULL, key, 0", ""},
+	{"pi_instance", "id, process, 0", ""},
+	{"pi_call", "instance, process, kind NOT IN ('signal', 'restart')", ""},
+	{"pi_checkpoint", "instance, NULL, 1", ""},
+	{"job", "instance, name, ref IS NOT NULL AND finished_ms IS NOT NULL", ""},
+	{"process", "NULL, name, 0", KEPT_DEFINITIONS},
 };
 
 /* A job that awaits a retry keeps its program too, if its definition has a reference that says so. The jobs of early
@@ -175,9 +178,10 @@ static int each_row(const struct search *search, const char *sql, int (*take)(co
 static int take_row(const struct search *search, sqlite3_stmt *row)
 {
 	int code = SQLITE_OK;
-	for (int i = ROW_REST; i < sqlite3_column_count(row); i++) {
-		int type = sqlite3_column_type(row, i);
-		struct slice text = type == SQLITE_TEXT || type == SQLITE_BLOB ? column_bytes(row, i) : SLICE("");
+	for (int i = ROW_REST, count = sqlite3_column_count(row); i < count; i++) {
+		if (sqlite3_column_bytes(row, i) < FILE_HASH_DIGITS)
+			continue;
+		struct slice text = column_bytes(row, i);
 		struct file_mention mention;
 		for (mention.end = NULL; code == SQLITE_OK && file_mention_next(text, &mention);)
 			code = report_mention(search, row, text, &mention);
@@ -189,14 +193,17 @@ static int take_table(const struct search *search, sqlite3_stmt *row)
 {
 	struct search of_table = *search;
 	of_table.table = (const char *)sqlite3_column_text(row, 0);
-	if (search->has_retry_programs && strcmp(of_table.table, "process") == 0)
-		return each_row(&of_table, definitions_with_retries_sql, take_row);
-	for (size_t i = 0; i < sizeof special_tables / sizeof *special_tables; i++) {
-		if (strcmp(special_tables[i].table, of_table.table) == 0)
-			return each_row(&of_table, special_tables[i].sql, take_row);
-	}
-	char *sql = sqlite3_mprintf("SELECT %s, NULL, 0, * FROM \"%w\"",
-	                            column_number(row, 1) != 0 ? "instance" : "NULL", of_table.table);
+	const char *columns = (const char *)sqlite3_column_text(row, 2);
+	struct searched_table table = {of_table.table,
+	                               column_number(row, 1) != 0 ? "instance, NULL, 0" : "NULL, NULL, 0", ""};
+	if (columns == nullptr)
+		return SQLITE_OK;
+	for (size_t i = 0; i < sizeof special_tables / sizeof *special_tables; i++)
+		table = strcmp(special_tables[i].name, table.name) == 0 ? special_tables[i] : table;
+	if (search->has_retry_programs && strcmp(table.name, "process") == 0)
+		table.condition = definitions_with_retries_sql;
+	char *sql = sqlite3_mprintf("SELECT %s, %s FROM \"%w\" %s", table.first_columns,
+	                            strcmp(table.name, "kv") == 0 ? "value" : columns, table.name, table.condition);
 	int code = sql != NULL ? each_row(&of_table, sql, take_row) : SQLITE_NOMEM;
 	sqlite3_free(sql);
 	return code;
