@@ -558,6 +558,7 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	SCHEMA_13_VALUE_TYPES
 	SCHEMA_13_REGISTRARS
 	SCHEMA_13_START_RULES
+	"CREATE INDEX pi_instance_error ON pi_instance (id) WHERE error IS NOT NULL;"
 };
 
 const char *schema_migration(int version)

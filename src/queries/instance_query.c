@@ -343,6 +343,8 @@ static void add_action_conditions(struct buffer *sql, unsigned only)
 		buffer_append_string(sql, " AND finished_ms IS NULL");
 	if ((only & ONLY_FINISHED) != 0)
 		buffer_append_string(sql, " AND +finished_ms IS NOT NULL AND state <> 'expired'");
+	if ((only & ONLY_WITH_ERROR) != 0)
+		buffer_append_string(sql, " AND error IS NOT NULL");
 	if ((only & ONLY_UNCANCELLED) != 0)
 		buffer_append_string(sql, " AND pi_instance.phase IS NOT 'cancelling'");
 	if ((only & ONLY_OLD_BUILDS_OR_TASKS) != 0)

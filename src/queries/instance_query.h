@@ -50,6 +50,9 @@ enum {
 	ONLY_BEHIND_QUEUE = 64,         /* they are queued, or await a descendant that is */
 	ONLY_OLD_BUILDS_OR_TASKS = 128, /* they run on an old build, or will as plain tasks */
 	ONLY_AWAITED = 256,             /* a parent would see their end */
+	/* A filter by error finds the same instances with this, but through an index. Nodes of release 0.10 refuse the
+	 * resulting statement to a token with a scope, so the sender decides. */
+	ONLY_WITH_ERROR = 512,
 };
 
 /* NULL and 0 mean "any". */

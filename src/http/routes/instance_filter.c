@@ -32,6 +32,10 @@ bool filter_read(struct exchange *exchange, struct instance_filter *ret_filter)
 		.parent = (uint64_t)parameter_number(exchange, "parent"),
 		.forked_from = (uint64_t)parameter_number(exchange, "forked_from"),
 	};
+	const struct credential *credential = node_credential(exchange->http->node, exchange->identity);
+	bool is_scoped = credential != nullptr && token_role_is_scoped(credential->role);
+	if ((ret_filter->error != nullptr || ret_filter->error_group != nullptr) && !is_scoped)
+		ret_filter->only = ONLY_WITH_ERROR;
 	if (instance_filter_check(ret_filter, NULL, &error) != 0) {
 		reply_error(exchange, error.code, error.text);
 		return false;

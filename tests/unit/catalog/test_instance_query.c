@@ -14,10 +14,11 @@
 /* Instance N started at the time 10 N. The interesting ones are the oldest, and ids 20 to 29 are missing. */
 static const char rows[] = {
 	"WITH RECURSIVE n(id) AS (SELECT 1 UNION ALL SELECT id + 1 FROM n WHERE id < " INSTANCES ") "
-	"INSERT INTO pi_instance (id, key, process, version, state, started_ms, finished_ms, step, failing) "
+	"INSERT INTO pi_instance (id, key, process, version, state, started_ms, finished_ms, step, failing, error) "
 	"SELECT id, iif(id = 5, 'five', NULL), iif(id IN (2, 6), 'Rare', 'Common'), 1, "
 	"CASE WHEN id < 3 THEN 'failed' WHEN id = 3 THEN 'running' WHEN id = 4 THEN 'paused' ELSE 'completed' END, "
-	"id * 10, iif(id IN (3, 4), NULL, id * 10 + 1), 1, 0 FROM n WHERE id NOT BETWEEN 20 AND 29",
+	"id * 10, iif(id IN (3, 4), NULL, id * 10 + 1), 1, 0, iif(id < 3, 'declined ' || id, NULL) "
+	"FROM n WHERE id NOT BETWEEN 20 AND 29",
 };
 
 static void check_list(sqlite3 *database, struct instance_filter filter, const char *expected)
@@ -49,6 +50,9 @@ static void no_filter_scans_the_finished_instances(void **state)
 	} cases[] = {
 		{{.before_id = 31}, "30 19 18"},
 		{{.state = "failed"}, "2 1"},
+		{{.error = "clined", .only = ONLY_WITH_ERROR}, "2 1"},
+		{{.error = "d 1", .state = "failed", .only = ONLY_WITH_ERROR}, "1"},
+		{{.error_group = "declined *", .only = ONLY_WITH_ERROR}, "2 1"},
 		{{.state = "running"}, "3"},
 		{{.state = "paused"}, "4"},
 		{{.state = "stuck"}, ""},
