@@ -438,18 +438,46 @@ int slurm_rows_of_job(struct context *context, uint64_t id, struct slurm_rows *r
 	return slurm_rows_load(context, &(struct job_filter){.ids = ids, .id_count = 1}, ret_rows);
 }
 
-const Clusterd__Wire__PersonalInput *slurm_job_input(struct context *context, struct slurm_job *job)
+static void collect_input(struct context *context, struct slurm_job *job, struct sent_request *take_sent)
 {
-	Clusterd__Wire__PersonalInput *input;
-	if (job->has_asked)
-		return job->input;
-	job->has_asked = true;
-	int code = try_send(context, REQUEST(read_job_input, ReadJobInput, .job = job->id), SLICE(""));
-	code = code != 0 ? code
-	                 : personal_input_unpack(context->last_reply.payload, &slurm_arena, &input, &context->error);
+	Clusterd__Wire__PersonalInput *input = nullptr;
+	struct reply reply;
+	int code = client_collect(context->client, take_sent, &reply, &context->error);
+	if (code == 0) {
+		code = personal_input_unpack(reply.payload, &slurm_arena, &input, &context->error);
+		reply_finish(&reply);
+	}
 	if (code != 0 && code != ERR_DENIED && code != ERR_NOT_FOUND)
 		exit(slurm_report(context)); /* An empty field would be a wrong answer. */
-	return job->input = code == 0 ? input : NULL;
+	job->input = code == 0 ? input : nullptr;
+}
+
+/* Each read waits for its audit record. Reads that are in progress together share the sync of those records. */
+void slurm_rows_read_inputs(struct context *context, const struct slurm_row *rows, size_t count)
+{
+	enum { TOGETHER_MAX = 128 };
+	for (size_t first = 0; first < count; first += TOGETHER_MAX) {
+		struct sent_request *sent[TOGETHER_MAX] = {};
+		size_t size = count - first < TOGETHER_MAX ? count - first : TOGETHER_MAX;
+		for (size_t i = 0; i < size; i++) {
+			struct slurm_job *job = rows[first + i].job;
+			if (!job->has_asked)
+				sent[i] = client_send(context->client,
+				                      REQUEST(read_job_input, ReadJobInput, .job = job->id), SLICE(""));
+			job->has_asked = true;
+		}
+		for (size_t i = 0; i < size; i++) {
+			if (sent[i] != nullptr)
+				collect_input(context, rows[first + i].job, sent[i]);
+		}
+	}
+}
+
+const Clusterd__Wire__PersonalInput *slurm_job_input(struct context *context, struct slurm_job *job)
+{
+	if (!job->has_asked)
+		slurm_rows_read_inputs(context, &(struct slurm_row){.job = job}, 1);
+	return job->input;
 }
 
 const char *slurm_job_variable(struct context *context, struct slurm_job *job, const char *name)

@@ -103,6 +103,8 @@ struct job_selector *job_filter_find(const struct job_filter *filter, uint64_t j
 void job_filter_sort(struct job_filter *filter); /* Call this after changing the selectors. */
 bool job_filter_has_task(const struct job_filter *filter, uint64_t job, uint32_t index);
 bool job_filter_has_row(const struct job_filter *filter, const struct slurm_row *row);
+/* Reads the private inputs of the rows' jobs, which is faster than reading them one by one. */
+void slurm_rows_read_inputs(struct context *context, const struct slurm_row *rows, size_t count);
 /* Returns the job's private input, or NULL if the caller may not read it. */
 const Clusterd__Wire__PersonalInput *slurm_job_input(struct context *context, struct slurm_job *job);
 /* Returns a variable of that input, or NULL. */

@@ -58,6 +58,7 @@ static int show_jobs(struct context *context, const struct slurm_arguments *argu
 	struct slurm_rows rows;
 	if (job_filter_add_ids(&filter, ids) != 0 || slurm_rows_load(context, &filter, &rows) != 0)
 		return EXIT_FAILED;
+	slurm_rows_read_inputs(context, rows.all, rows.count);
 	for (size_t i = 0; i < rows.count; i++)
 		print_job(context, arguments, &rows.all[i]);
 	if (rows.count == 0 && ids != NULL)
