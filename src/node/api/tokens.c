@@ -40,6 +40,7 @@ struct token {
 	struct credential credential;
 	char envelope[ENVELOPE_SIZE];
 	bool decrypted;
+	uint64_t secret_revision; /* The key was decrypted under this revision of the cluster secret. */
 	msec created;
 };
 
@@ -178,10 +179,12 @@ static void update_credentials(struct node *node)
 	size_t count = 0;
 	for (size_t i = 0; i < tokens->list.count; i++) {
 		struct token *token = &tokens->list.items[i];
-		if (!token->decrypted)
+		if (!token->decrypted) {
 			token->decrypted = decrypt(node, slice_of(token->credential.name),
 			                           (struct slice){token->envelope, ENVELOPE_SIZE},
 			                           token->credential.key.key);
+			token->secret_revision = secret_revision(node->secret);
+		}
 		if (token->decrypted)
 			usable[count++] = token->credential;
 	}
@@ -191,10 +194,29 @@ static void update_credentials(struct node *node)
 	mem_free(usable);
 }
 
+/* Copies the keys that decrypting again would give. Both lists are sorted by name. */
+static void keep_keys(const struct token_list *old, struct token_list *new, uint64_t revision)
+{
+	for (size_t from = 0, to = 0; from < old->count && to < new->count;) {
+		const struct token *known = &old->items[from];
+		struct token *token = &new->items[to];
+		int order = strcmp(known->credential.name, token->credential.name);
+		if (order == 0 && known->decrypted && known->secret_revision == revision &&
+		    memcmp(known->envelope, token->envelope, ENVELOPE_SIZE) == 0) {
+			memcpy(token->credential.key.key, known->credential.key.key, TOKEN_KEY_SIZE);
+			token->decrypted = true;
+			token->secret_revision = revision;
+		}
+		from += order <= 0;
+		to += order >= 0;
+	}
+}
+
 static void adopt(struct node *node, struct token_list take_list, uint64_t index)
 {
 	struct tokens *tokens = node->api->tokens;
 	bool same_logins = slice_equal(buffer_slice(&tokens->list.ended_logins), buffer_slice(&take_list.ended_logins));
+	keep_keys(&tokens->list, &take_list, secret_revision(node->secret));
 	list_finish(&tokens->list);
 	tokens->list = take_list;
 	tokens->index = index;
