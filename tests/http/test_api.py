@@ -735,8 +735,12 @@ class Api(NodeTest):
         self.node.post("/v1/jobs", source)
         self.node.post("/v1/jobs/leap/pause")
         self.assertEqual(self.node.get("/v1/jobs/leap/schedule")["paused"], 1)
+        [listed] = self.node.get("/v1/jobs?name=leap&schedule=true")["items"]
+        self.assertEqual((listed["paused"], listed["runs"]), (1, []))
         self.node.post("/v1/jobs/leap/resume")
         run = self.node.post("/v1/jobs/leap/run")["id"]
+        [listed] = self.node.get("/v1/jobs?name=leap&type=periodic&schedule=true")["items"]
+        self.assertEqual((listed["paused"], [one["id"] for one in listed["runs"]]), (0, [run]))
         self.assertEqual(self.node.get(f"/v1/jobs/{run}")["state"], "running")
         self.refused(409, "conflict", "POST", "/v1/jobs/leap/run")
         self.assertEqual(self.node.post("/v1/jobs/leap/backfill", {"from_ms": 1, "to_ms": 10**12})["queued"], 8)

@@ -14,7 +14,6 @@ import { loadDefinition } from "./definitions.js";
 /** @typedef {import("../lib/view.js").View} View */
 
 const PAGE_SIZE = 25;
-const RECENT_RUNS = 12;
 
 /** Whether the schedule is paused. It is undefined if the schedule has stopped. @param {Row} job */
 export const loadSchedule = ({ id }) => optional(getRow("The schedule has stopped.", `jobs/${id}/schedule`));
@@ -111,16 +110,12 @@ const schedulesTable = (view, jobs) =>
 /** @param {View} view */
 export function schedulesPage(view) {
   const withDetails = async (/** @type {Row} */ job) => {
-    const [{ source }, runs, schedule] = await Promise.all([
-      loadDefinition(job.name, job.version),
-      getPage("jobs", { parent: job.id, limit: RECENT_RUNS }),
-      loadSchedule(job),
-    ]);
-    return { ...job, settings: settingsOf(source ?? ""), runs: runs.items, schedule };
+    const { source } = await loadDefinition(job.name, job.version);
+    return { ...job, settings: settingsOf(source ?? ""), schedule: { paused: job.paused } };
   };
   const load = async () => {
     const filters = { type: "periodic", active: true, search: view.get("name").trim(), after: view.get("after") };
-    const { items, next } = await getPage("jobs", { ...filters, limit: PAGE_SIZE });
+    const { items, next } = await getPage("jobs", { ...filters, schedule: true, limit: PAGE_SIZE });
     return { jobs: await Promise.all(items.map(withDetails)), next };
   };
   const none = () =>

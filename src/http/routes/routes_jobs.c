@@ -17,6 +17,7 @@
 	"next_task:integer,instance:integer?,ref:integer?,attempt:integer?,output:any,rollout?:" ROLLOUT_STATE_SHAPE \
 	"?,health?:string,problem?:string?,start_version?:integer?,start_paused?:integer?,retried_by?:integer?"      \
 	",started_by?:string?,owner?:string?,label?:string?"                                                         \
+	",paused?:integer,runs?:[{id:integer,state:" JOB_STATE_SHAPE ",submitted_ms:integer}]"                       \
 	"," VERDICT_MEMBERS "}"
 #define ALLOCATION_SHAPE                                                                                              \
 	"Allocation{id:integer,job:integer,name:string?,task:integer,version:integer,node:integer,node_name:string?," \
@@ -32,6 +33,11 @@
 	" started_ms, finished_ms, next_task, parent, priority, next_ms, instance, ref, attempt, output, "         \
 	"start_version,"                                                                                           \
 	" start_paused, retried_by, started_by, health, problem, " VERDICT_OF_LISTED_JOB ", owner, label"
+#define SCHEDULE_MEMBERS                                                                                          \
+	", EXISTS (SELECT 1 FROM schedule WHERE schedule.job = job.id AND paused) AS paused,"                     \
+	" (SELECT json_group_array(json_object('id', id, 'state', state, 'submitted_ms', submitted_ms)) FROM"     \
+	"  (SELECT id, state, submitted_ms FROM job AS run WHERE run.parent = job.id ORDER BY id DESC LIMIT 12))" \
+	" AS \"$runs\""
 #define LOG_BYTES_DEFAULT (256u << 10)
 
 /* --- finding a job ------------------------------------------------------------------------------------------------ */
@@ -185,6 +191,8 @@ static void list_jobs(struct exchange *exchange)
 	struct query query = select_jobs();
 	if (parameter_number(exchange, "rollout"))
 		buffer_append_string(&query.sql, ", (SELECT state FROM rollout WHERE job = job.id) AS rollout");
+	if (parameter_number(exchange, "schedule"))
+		buffer_append_string(&query.sql, SCHEDULE_MEMBERS);
 	buffer_append_string(&query.sql, " FROM shown_job AS job WHERE 1");
 	if (parameter_find(exchange, "active") != NULL)
 		buffer_format(&query.sql, " AND finished_ms IS %sNULL",
@@ -446,6 +454,7 @@ const struct route job_routes[] = {
 		QUERY("search", AS_TEXT, "Only names or labels that contain this text, in any case"),
 		QUERY("owner", AS_TEXT, "Only the personal jobs of this Unix user, and what the token of this name started"),
 		QUERY("rollout", AS_BOOL, "Add the state of each job's latest rollout"),
+		QUERY("schedule", AS_BOOL, "Add whether each job is paused, and its 12 newest runs"),
 		QUERY("parent", AS_NUMBER, "Only runs of this periodic job"), PAGE(AS_NUMBER))},
 	{"GET", "/v1/jobs/{job}", "getJob", "Show a job, optionally after waiting for it to finish", get_job,
 	 .request = BODY(QUERY), .response = JOB_SHAPE, .parameters = PARAMETERS(JOB, WAIT, CONSISTENCY)},
