@@ -32,12 +32,19 @@ class Reply:
 
 
 class Clients:
-    """The clients of one site. Each driver starts with its first call."""
+    """The clients of one site."""
 
     def __init__(self, stack: ExitStack, site: Site) -> None:
         self.stack = stack
         self.site = site
         self.drivers: dict[str, subprocess.Popen[bytes]] = {}
+
+    def connect(self, interface: str) -> None:
+        """Starts the drivers that the interface and its baselines need, and waits until they answer."""
+        for name in {"native", DRIVER_OF[interface]} - self.drivers.keys():
+            self.drivers[name] = start(self.stack, self.command(name), self.site.directory, self.site.environment,
+                                       stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+            self.ask(name, ["sqlite", "SELECT 1", "1"])
 
     def call(self, interface: str, text: str) -> Reply:
         """Makes the call that a row's text describes."""
@@ -67,10 +74,6 @@ class Clients:
         return self.ask("native", ["run", "sh", "-ec", command])
 
     def ask(self, name: str, words: list[str]) -> Reply:
-        if name not in self.drivers:
-            self.drivers[name] = start(self.stack, self.command(name), self.site.directory, self.site.environment,
-                                       stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-            self.ask(name, ["sqlite", "SELECT 1", "1"])  # The start of the driver is no part of a call.
         driver = self.drivers[name]
         assert driver.stdin and driver.stdout
         meter = Meter(driver.pid)

@@ -18,6 +18,8 @@ SLOW_SECONDS = 15  # A row that has taken more than this is not repeated again.
 def measure(row: Row, interface: str, all_clients: Sequence[Clients], repeats: int) -> Result:
     """A row that would be marked also gets twice the repeats, so that one disturbance does not mark it."""
     samples: dict[int, list[Sample]] = {clients.site.scale: [] for clients in all_clients}
+    for clients in all_clients:
+        clients.connect(interface)
     began = time.monotonic()
     for repeat in range(1, 2 * repeats + 1):
         for clients in all_clients:

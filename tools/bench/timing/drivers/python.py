@@ -6,6 +6,7 @@ import os
 import sys
 import time
 import traceback
+import warnings
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager
 from functools import partial
@@ -15,6 +16,7 @@ from urllib.parse import quote
 
 import clusterd
 
+warnings.filterwarnings("ignore", ".*cannot be placed")  # Some rows run such jobs on purpose.
 client = clusterd.Client()
 node = http.client.HTTPConnection(os.environ["BENCH_NODE"])
 baseline = http.client.HTTPConnection("127.0.0.1", int(os.environ["BENCH_SQLITE_PORT"]))
