@@ -40,12 +40,12 @@ static int run(char **words)
 	posix_spawn_file_actions_t actions;
 	posix_spawn_file_actions_init(&actions);
 	const char *input = "/dev/null";
-	for (char **word = words; *word; word++) {
-		if (**word == '<' && !word[1]) {
-			input = *word + 1;
-			*word = nullptr;
-		}
-	}
+	char **end = words + 1;
+	while (**end != '\0' && **end != '<')
+		end++;
+	if (**end == '<')
+		input = *end + 1;
+	*end = nullptr;
 	posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, input, O_RDONLY, 0);
 	posix_spawn_file_actions_adddup2(&actions, fileno(output), STDOUT_FILENO);
 	posix_spawn_file_actions_adddup2(&actions, fileno(output), STDERR_FILENO);
@@ -248,11 +248,11 @@ static double now(void)
 
 static void serve(char *request)
 {
-	char *words[WORDS_MAX + 1] = {};
-	for (int i = 0; i < WORDS_MAX && request; i++)
-		words[i] = strsep(&request, "\x1f");
+	char *words[WORDS_MAX + 1], none[] = ""; /* Empty words follow the last one. */
+	for (int i = 0; i <= WORDS_MAX; i++)
+		words[i] = request && i < WORDS_MAX ? strsep(&request, "\x1f") : none;
 	output = fdopen(memfd_create("output", MFD_CLOEXEC), "a+");
-	if (!output || !words[0])
+	if (!output)
 		err(1, "cannot prepare the call");
 	usage = (struct rusage){};
 	error.text[0] = '\0';
