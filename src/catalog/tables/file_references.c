@@ -14,7 +14,7 @@
 /* clang-format off */
 static const char tables_sql[] =
 	"SELECT name, EXISTS (SELECT 1 FROM pragma_table_info(s.name) WHERE name = 'instance'),"
-	" (SELECT group_concat('\"' || name || '\"') FROM pragma_table_xinfo(s.name)"
+	" (SELECT group_concat(printf('\"%w\"', name)) FROM pragma_table_xinfo(s.name)"
 	"  WHERE type <> 'INTEGER' OR s.sql NOT GLOB '*) STRICT*') FROM sqlite_schema AS s"
 	" WHERE type = 'table' AND name NOT GLOB 'sqlite_*' AND name NOT IN ('kv_change', 'file', 'private_file', 'unit',"
 	" 'pi_history', 'session', 'allocation', 'definition_reference', 'stored_file', 'file_owner',"
