@@ -70,6 +70,8 @@ def load_journal(client: Client, source: int | str | os.PathLike[str]) -> Mappin
         entries, answered = read_journal(client, f"/v1/instances/{source}/journal", 0)
         workflow = client.transport.request("GET", f"/v1/instances/{source}")["process"]
         return {"instance": source, "workflow": workflow, "answered": answered, "entries": entries}
+    if not isinstance(source, (str, os.PathLike)):
+        raise TypeError(f"replay takes the id of an instance or the path of its journal, not {source!r}")
     try:
         journal = parse_json(Path(source).read_bytes())
     except ValueError:
@@ -82,7 +84,7 @@ def load_journal(client: Client, source: int | str | os.PathLike[str]) -> Mappin
 def find_workflow(definitions: Mapping[str, Definition], journal: Mapping[str, Any]) -> Definition:
     definition = definitions.get(journal["workflow"])
     if definition is None or definition.kind != "workflow":
-        raise Error(f"this program has no workflow function {journal['workflow']}")
+        raise Error(f"this program has no workflow function {journal['workflow']}; a plain task has no replay")
     return definition
 
 

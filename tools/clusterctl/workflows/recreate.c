@@ -44,7 +44,8 @@ static int describe(struct recreation *recreation, msec timeout)
 	}
 	if (recreation->ref == 0)
 		return error_set(&context->error, ERR_NOT_FOUND,
-		                 "no call of workflow %" PRIu64 " has failed; choose one with --call",
+		                 "workflow %" PRIu64 " has no failed call of a process; choose a call with --call, or "
+		                 "replay a function with its SDK",
 		                 recreation->instance);
 	if ((code = inspect(recreation, "", timeout, &reply)) != 0)
 		return code;

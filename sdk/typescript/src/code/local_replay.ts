@@ -36,7 +36,7 @@ export async function replayLocally(
     ? fromCluster(transport, source)
     : fromFile(transport, source));
   const code = functions.workflows.get(workflow);
-  if (!code) throw new ClusterdError(`this program has no workflow function ${workflow}`);
+  if (!code) throw new ClusterdError(`this program has no workflow function ${workflow}; a plain task has no replay`);
   if (journal.outcomes.length === 0) throw new ReplayError("the instance has not begun", true);
   const execution = new Execution(workflow, instance, code).fresh();
   const own: Execution["own"] = (execution.own = {});
