@@ -127,6 +127,11 @@ async def archive(ctx: Context, tenant: str, between: int) -> Any:
     return await (ctx.start(archive, tenant, between - 1) if between else ctx.start(folder, tenant))
 
 
+@worker.workflow
+async def await_child(ctx: Context, name: str, tenant: str) -> Any:
+    return await ctx.start(name, {"tenant": tenant})
+
+
 RULES: dict[str, Any] = {
     "Watched": {"on_failure": alert}, "Pair": {"limit_by": "tenant", "concurrency": 2}, "Hourly": {"rate": "2/h"},
     "Brisk": {"rate": "1/100ms"}, "Quiet": {"limit_by": "tenant", "debounce": 3600},
@@ -256,9 +261,26 @@ def test_a_start_cannot_contradict_the_declaration(client: Client) -> None:
         client.set_queue("Pair[a]", 5)
     with pytest.raises(clusterd.APIError, match="declares a debounce"):
         client.start("Quiet", delay=1)
+    with pytest.raises(clusterd.APIError, match="omit the key"):  # Its repeat would overwrite newer arguments.
+        client.start("Quiet", key="hook")
     for name in "Skip", "Replace":  # A start for tomorrow would skip or cancel the work of today.
         with pytest.raises(clusterd.APIError, match="declares when_busy"):
             client.start(name, delay=86400)
+
+
+@pytest.mark.parametrize("name", ["Quiet", "Skip"])
+@pytest.mark.parametrize("is_shared", [False, True])
+def test_a_parent_cancels_its_child_only_until_another_start_has_got_it(
+    client: Client, name: str, is_shared: bool,
+) -> None:
+    tenant = f"shared-{is_shared}"
+    owner = client.start(await_child, name, tenant)
+    [child] = until(lambda: [row["id"] for row in client.instances(parent=owner)])
+    assert not is_shared or client.start(name, {"tenant": tenant}) == child
+    client.cancel(owner)
+    until(lambda: client.instance(owner)["state"] == "cancelled")
+    row = client.instance(child)
+    assert (row["state"] == "running" and row["phase"] != "cancelling") == is_shared
 
 
 @pytest.mark.parametrize("between", [0, 2])

@@ -69,6 +69,11 @@ int catalog_link_put(struct catalog *catalog, const struct catalog_link *row)
 	return STATEMENT_RUN(catalog, STATEMENT_LINK_PUT, sql_number(row->child), ROW_VALUES(LINK_COLUMNS));
 }
 
+int catalog_links_disown(struct catalog *catalog, uint64_t child)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_LINKS_DISOWN, sql_number(child));
+}
+
 int catalog_has_links(struct catalog *catalog)
 {
 	return statement_has_row(catalog, STATEMENT_LINKS_ANY, NULL, 0);

@@ -52,6 +52,8 @@ struct catalog_link {
 /* clang-format on */
 
 int catalog_link_put(struct catalog *catalog, const struct catalog_link *row);
+/* The parent that owns this child then only awaits it. */
+int catalog_links_disown(struct catalog *catalog, uint64_t child);
 /* Returns 1 if there is any link, 0 if not, or an ERR_. */
 int catalog_has_links(struct catalog *catalog);
 int catalog_links_of_child(struct catalog *catalog, uint64_t child,

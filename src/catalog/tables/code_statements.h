@@ -34,6 +34,7 @@
 	  " WHERE instance = ?1 ORDER BY parent, ref") \
 	X(STATEMENT_LINK_OF_PARENT, "SELECT " ROW_NAMES(LINK_COLUMNS) ", instance FROM instance_parent" \
 	  " WHERE parent = ?1 AND ref = ?2 ORDER BY instance DESC LIMIT 1") \
+	X(STATEMENT_LINKS_DISOWN, "UPDATE instance_parent SET started = 0 WHERE instance = ?1 AND started AND NOT detached") \
 	X(STATEMENT_LINKS_DELETE, "DELETE FROM instance_parent WHERE instance = ?1 AND ?2 > 0") \
 	X(STATEMENT_RANGE_LINKS, "DELETE FROM instance_parent WHERE instance BETWEEN ?1 AND ?2") \
 	X(STATEMENT_REQUEST_PUT, "INSERT OR REPLACE INTO request" ROW_INSERT(REQUEST_COLUMNS)) \

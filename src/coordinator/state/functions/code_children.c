@@ -155,11 +155,13 @@ static int start_new(struct machine *machine, struct call *call, struct catalog_
 {
 	struct stand_in stand_in;
 	struct error why;
-	int code = flow_admit(machine, origin, &stand_in);
+	int code = flow_find(machine, origin, &stand_in);
 	if (code == 0 && stand_in.id == link.parent) {
 		error_set(&why, ERR_CONFLICT, START_SKIPPED_FORMAT, link.parent);
 		return operation_refuse(machine, call, &why);
 	}
+	if (code == 0)
+		code = flow_admit(machine, origin, &stand_in);
 	if (code == 0 && stand_in.skipped)
 		code = history_format(machine, link.parent, "child_warning", link.ref,
 		                      "{\"message\":\"" START_SKIPPED_FORMAT "\"}", stand_in.id);

@@ -4,6 +4,7 @@
 #include "coordinator/state/instances/flow_control.h"
 
 #include "base/json.h"
+#include "catalog/tables/code.h"
 #include "catalog/tables/declared_queues.h"
 #include "coordinator/state/functions/code_internal.h"
 #include "coordinator/state/instances/cleanup.h"
@@ -42,6 +43,11 @@ int flow_check(const struct machine *machine, const struct instance_origin *orig
 		                 "%.*s declares %s, so its start cannot have a time, a delay or its own debounce; "
 		                 "start it from a workflow that has the delay",
 		                 SLICE_ARGS(name), rules->debounce != 0 ? "a debounce" : "when_busy");
+	if (rules->debounce != 0 && origin->key.size != 0)
+		return error_set(
+			why, ERR_INVALID,
+			"%.*s declares a debounce, which merges starts and cannot keep their keys; omit the key",
+			SLICE_ARGS(name));
 	return limit_by_check(machine->version, rules->limits.limit_by, origin->args, why) != 0 ? ERR_TYPE : 0;
 }
 
@@ -137,6 +143,9 @@ int flow_admit(struct machine *machine, struct instance_origin *origin, struct s
 	struct running *last;
 	int code = find_last(machine, rules, origin, &last);
 	*ret_stand_in = stand_in_of(machine, rules, last);
+	if (code == 0 &&
+	    ret_stand_in->id != 0) /* Its parent must not cancel what is now also the work of this start. */
+		code = catalog_links_disown(machine->catalog, ret_stand_in->id);
 	if (code != 0 || rules == NULL || ret_stand_in->skipped)
 		return code;
 	if (ret_stand_in->id != 0)
