@@ -170,7 +170,7 @@ static struct slice public_part(const char *name, struct buffer *value, struct b
 	return slice_of(buffer_string(certificates));
 }
 
-/* Of a user's secret, the ingress gets only the SHA-256 of each line USER:PASSWORD, with which it checks logins. */
+/* The ingress checks logins with the SHA-256 of each line USER:PASSWORD, and gets nothing else of a user's secret. */
 static struct slice login_digests(struct buffer *value, struct buffer *digests)
 {
 	for (const char *line = buffer_string(value); *line != '\0'; line += strspn(line, "\r\n")) {
