@@ -290,9 +290,10 @@ same "references that returned more than once" "$(q "SELECT count(*) FROM
 	(SELECT 1 FROM pi_history WHERE kind = 'return' GROUP BY instance, ref HAVING count(*) > 1)")" 0
 ok "$(wc -l <"$work/acknowledged") workflows acknowledged: each finished once, with the right result"
 
+# The order in which a table stores its rows depends on how a node has grouped its commits.
 tables_alike() {
 	local name
-	for name in $names; do sqlite3 -readonly "$work/$name/catalog.db" .dump | md5sum; done | sort -u >"$work/sums"
+	for name in $names; do sqlite3 -readonly "$work/$name/catalog.db" .dump | sort | md5sum; done | sort -u >"$work/sums"
 	[ "$(wc -l <"$work/sums")" = 1 ]
 }
 until_true "all nodes have the same tables" tables_alike
