@@ -44,7 +44,7 @@ static int describe(struct recreation *recreation, msec timeout)
 	}
 	if (recreation->ref == 0)
 		return error_set(&context->error, ERR_NOT_FOUND,
-		                 "workflow %" PRIu64 " has no failed call of a process; choose a call with --call, or "
+		                 "workflow %" PRIu64 " has no failed call of a process; choose one with --call, or "
 		                 "replay a function with its SDK",
 		                 recreation->instance);
 	if ((code = inspect(recreation, "", timeout, &reply)) != 0)
