@@ -185,7 +185,8 @@ int journal_output(struct machine *machine, struct call *run, const struct code_
 int journal_describe_signal(struct machine *machine, const struct call *wait, uint64_t seq, struct json_writer *outcome,
                             struct buffer *out_types)
 {
-	if (seq < wait->owner->code->is.moved_seq) /* It was sent to another build, so this one must not drop it. */
+	/* The signal was sent before the instance moved, so the new build must not drop it for its type. */
+	if (seq < wait->owner->code->is.moved_seq)
 		json_write_bool(outcome, "strict", true);
 	int code = types_read(machine, wait->owner, VALUE_SIGNAL, seq, out_types);
 	if (code == 0 && out_types->size != 0)

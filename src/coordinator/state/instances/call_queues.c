@@ -15,8 +15,9 @@
 
 #include <assert.h>
 
-#define WORK_AT_ONCE 16            /* instances */
-#define BY_TENANT "(flow control)" /* A queue has this as its `limit_by` if its lanes are values of call_tenant. */
+#define WORK_AT_ONCE 16 /* instances */
+/* A queue of calls stores this as its `limit_by` if its calls take turns by the flow control of their workflow. */
+#define BY_TENANT "(flow control)"
 
 static const char *const state_names[] = {"active", "ready", "held", "backoff"};
 

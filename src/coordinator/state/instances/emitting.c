@@ -35,7 +35,7 @@ struct emission {
 	size_t wait_count;
 	uint64_t *listeners;
 	uint32_t started, woken;
-	int code; /* The catalog's failure while the subscribers are listed. */
+	int code; /* This keeps the catalog's error while the subscribers are being listed. */
 };
 
 static struct event_address address_of(const struct emission *event)
