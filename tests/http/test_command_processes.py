@@ -54,6 +54,8 @@ WRITERS = {
     "killed_below": ("File", f"timeout 300 {KILLED} &", 'output = "made"'),
     "failed": ("File", "sh -c 'exec >made; sleep 2; exit 3' &", 'output = "made"'),
     "failed_substitution": ("File", "echo cut > >(sh -c 'cat; sleep 2; exit 3' >made)", 'output = "made"'),
+    "waited": ("File", "sh -c 'sleep 0.3; echo late' >made & (true) & wait", 'output = "made"'),
+    "waited_in_vain": ("File", "sh -c 'exit 3' >made & (true) & (sleep 0.3); wait", 'output = "made"'),
     "path": ("Path", "setsid sh -c 'sleep 0.8; echo late' >SHARED &", 'output = "SHARED"'),
     "path_opens_late": ("Path", "timeout 300 sh -c 'sleep 1; echo late >SHARED' &", 'output = "SHARED"'),
     "killed_path": ("Path", KILLED.replace("made", "SHARED") + " &", 'output = "SHARED"'),
@@ -274,6 +276,9 @@ class CommandProcesses(FileTest):
                     continue
                 if name.startswith("failed"):
                     self.assertRegex(ended["error"], r"process (sh|sleep) \(\d+\) failed while it wrote an output")
+                    continue
+                if name == "waited_in_vain":
+                    self.assertIn("a background command has failed with the exit code 3", ended["error"])
                     continue
                 result = ended["result"]
                 self.assertEqual(len(result) + 1 if isinstance(result, str) else result["size"], len("late\n"))

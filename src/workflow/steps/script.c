@@ -5,6 +5,8 @@
 #include "base/memory.h"
 #include "base/shell_word.h"
 
+#include <ctype.h>
+
 /* Bash ignores how a subshell ends in <(…), >(…), an argument's $(…) and a bare `wait`. So a subshell that `-e` is
  * about to end signals the script first, which is before its reader sees the end of its output. The code 141 is exempt,
  * because it says that the reader wanted no more. Both traps obey `set +e`. */
@@ -14,6 +16,25 @@ static const char strict_subshells[] =
 	"trap 'case $BASHPID:$?:$- in $$:*|*:141:*) ;; *e*) "
 	"echo \"$0: line $LINENO: a command has failed with the exit code $?\" >&2; "
 	"kill -s RTMAX $$ 2>&- || :;; esac' ERR; ";
+
+static const char strict_wait[] = {
+#embed "strict_wait.sh" suffix(, 0)
+};
+
+static bool is_word_byte(char byte)
+{
+	return isalnum((unsigned char)byte) || byte == '_' || byte == '-';
+}
+
+/* Only a script that has the word `wait` pays for the trap that tracks its jobs. */
+static bool has_wait(const char *text)
+{
+	for (const char *at = text; (at = strstr(at, "wait")) != NULL; at++) {
+		if ((at == text || !is_word_byte(at[-1])) && !is_word_byte(at[4]))
+			return true;
+	}
+	return false;
+}
 
 /* A record with a name, such as File, stands for its path. */
 static void visit_variables(struct script_variable variable, script_visitor *visit, void *context)
@@ -57,13 +78,16 @@ struct command_word *script_command(const struct definition *definition, struct 
                                     uint32_t *ret_count)
 {
 	struct buffer whole = BUFFER_EMPTY;
+	const bool waits = has_wait(arena_string(arena, text));
 	buffer_append_string(&whole, strict_subshells);
+	if (waits) /* As an argument, the file leaves the script's line numbers as they are. */
+		buffer_append_string(&whole, "eval \"$1\"; shift; ");
 	for (uint32_t i = 0; i < definition->param_count; i++)
 		script_each_variable(&definition->params[i], SLICE("null"), add_assignment, &whole);
 	buffer_append_slice(&whole, text);
-	const char *const first[] = {"bash",  "-euo", "pipefail", "-c", arena_string(arena, buffer_slice(&whole)),
-	                             "script"};
-	const uint32_t count = sizeof first / sizeof *first;
+	const char *const first[] = {"bash",   "-euo",     "pipefail", "-c", arena_string(arena, buffer_slice(&whole)),
+	                             "script", strict_wait};
+	const uint32_t count = (sizeof first / sizeof *first) - !waits;
 	struct command_word *words = arena_alloc(arena, (count + definition->param_count) * sizeof *words);
 	for (uint32_t i = 0; i < count; i++)
 		words[i] = (struct command_word){.literal = slice_of(first[i]), .param = -1};

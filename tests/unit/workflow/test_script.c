@@ -145,6 +145,45 @@ static void a_failure_in_a_subshell_ends_the_script(void **state)
 	assert_string_equal(run_script("n=$(sh -c 'exit 3'; true)"), FAILED(3));
 }
 
+/* `gone` returns when bash has dropped the job from its list. */
+#define GONE "gone() { while kill -0 $1 2>&-; do sleep 0.01; done; env true; }; "
+#define FAILS "sh -c 'exit 3'"
+
+static void wait_fails_if_any_job_has_failed(void **state)
+{
+	static const char *const rows[][2] = {
+		{FAILS " & env true & wait; echo after",
+	         "line 1: a background command has failed with the exit code 3\n=3"},
+		{GONE FAILS " & p=$!; env true & gone $p; wait", "=3"},
+		{FAILS " &\n(true) &\n(sleep 0.1)\nwait",
+	         "line 4: a background command has failed with the exit code 3\n=3"},
+		{GONE "sh -c 'kill -9 $$' & p=$!; env true & gone $p; wait", "=137"},
+		{GONE "no-such-program & gone $!; wait", "=127"},
+		{GONE "f() { " FAILS " & }; f; p=$!; env true & gone $p; wait", "=3"},
+		{GONE "{ " FAILS " & gone $!; wait; } | cat; echo after", "=3"},
+		{FAILS " | cat & wait", "=3"},
+		{FAILS " & p=$!; env true & wait $p $!", "=3"},
+		{FAILS " & wait $! || echo handled; wait", "handled\n=0"},
+		{FAILS " & wait || echo handled; env true & wait", "handled\n=0"},
+		{"sleep 9 & until [ $(</proc/$!/comm) = sleep ]; do :; done; kill $!; wait; echo y", "y\n=0"},
+		{"( (true) & wait ); env true & (wait); wait; echo y", "y\n=0"},
+		{"true > >(sleep 0.1; echo y); wait; echo z", "y\nz\n=0"},
+		{"trap 'echo $p' USR1; sleep 9 >&- 2>&- & p=$!; (sleep 0.1; kill -USR1 $$) & wait || { kill $p; echo "
+	         "y; }",
+	         "y\n=0"},
+		{"IFS=,; env true & env true & wait; false | true || echo ${PIPESTATUS[0]} $#; : a; echo $_",
+	         "1 0\na\n=0"},
+		{"f() { trap 'echo early' RETURN; wait; }; f", "trap EXIT in a subshell instead\n=2"},
+	};
+	(void)state;
+	for (size_t i = 0; i < COUNT(rows); i++) {
+		const char *found = run_script(rows[i][0]);
+		size_t size = strlen(found), wanted = strlen(rows[i][1]);
+		if (size < wanted || strcmp(found + size - wanted, rows[i][1]) != 0)
+			fail_msg("%s gives %s", rows[i][0], found);
+	}
+}
+
 static void lines_have_no_escapes_and_lose_their_indentation(void **state)
 {
 	(void)state;
@@ -330,6 +369,7 @@ int main(void)
 		TEST(parameters_are_variables_and_never_code),
 		TEST(any_failure_ends_the_script),
 		TEST(a_failure_in_a_subshell_ends_the_script),
+		TEST(wait_fails_if_any_job_has_failed),
 		TEST(lines_have_no_escapes_and_lose_their_indentation),
 		TEST(mistakes_are_errors),
 		TEST(standard_input_is_empty_if_the_command_has_every_argument),
