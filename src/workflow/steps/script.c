@@ -21,6 +21,9 @@ static const char strict_wait[] = {
 #embed "strict_wait.sh" suffix(, 0)
 };
 
+/* Runs the first argument as a file, which strict_wait.sh needs. */
+static const char as_file[] = "exec \"$BASH\" -euo pipefail /dev/fd/253 \"${@:2}\" 253<<<\"$1\"";
+
 static bool is_word_byte(char byte)
 {
 	return isalnum((unsigned char)byte) || byte == '_' || byte == '-';
@@ -80,14 +83,15 @@ struct command_word *script_command(const struct definition *definition, struct 
 	struct buffer whole = BUFFER_EMPTY;
 	const bool waits = has_wait(arena_string(arena, text));
 	buffer_append_string(&whole, strict_subshells);
-	if (waits) /* As an argument, the file leaves the script's line numbers as they are. */
-		buffer_append_string(&whole, "eval \"$1\"; shift; ");
+	if (waits) /* As an argument, strict_wait.sh leaves the script's line numbers as they are. */
+		buffer_append_string(&whole, "exec 253<&-; BASH_ARGV0=script; eval \"$1\"; shift; ");
 	for (uint32_t i = 0; i < definition->param_count; i++)
 		script_each_variable(&definition->params[i], SLICE("null"), add_assignment, &whole);
 	buffer_append_slice(&whole, text);
-	const char *const first[] = {"bash",   "-euo",     "pipefail", "-c", arena_string(arena, buffer_slice(&whole)),
-	                             "script", strict_wait};
-	const uint32_t count = (sizeof first / sizeof *first) - !waits;
+	const char *script = arena_string(arena, buffer_slice(&whole));
+	const char *const first[] = {"bash",   "-euo", "pipefail", "-c", waits ? as_file : script,
+	                             "script", script, strict_wait};
+	const uint32_t count = (sizeof first / sizeof *first) - (waits ? 0 : 2);
 	struct command_word *words = arena_alloc(arena, (count + definition->param_count) * sizeof *words);
 	for (uint32_t i = 0; i < count; i++)
 		words[i] = (struct command_word){.literal = slice_of(first[i]), .param = -1};

@@ -1,73 +1,51 @@
 # shellcheck shell=bash
 # A script that uses `wait` evaluates this file first, so that `wait` fails if any of its jobs has failed.
 #
-# Bash remembers how a job has ended, but lists only the jobs that still run. So a DEBUG trap notes each value of $!.
-# In `a & (b) &`, the script runs no trap between the two jobs. The subshell then notes the id of `a` for its parent,
-# in a deleted file that all subshells share.
-_file=$(mktemp)
-exec {_handed}<"$_file"
-rm -- "$_file"
-_shell=$$ _last='' _jobs=() _taken=()
+# Bash keeps a finished job in its list if it reads the script from a file, unless a signal has killed the job. It then
+# remembers only the code of the job's last process. So a DEBUG trap notes each value of $!, which is that process.
 
-_note_job() {
-	if ((BASHPID == _shell)); then
-		_jobs[$!]=1
-		unset '_taken[$!]'
-	else
-		[[ ${!-} == "$_last" ]] || echo "$_shell $!" >>"/dev/fd/$_handed"
-		_shell=$BASHPID _jobs=()
-	fi
-	_last=${!-}
-}
-
-# Bash gives the code 127 for a missing program, and also for an id that is not a job. Only the second has a message.
-_is_job() {
-	local _file _code=0
-	_file=$(mktemp)
-	builtin wait "$1" 2>"$_file" || [[ ! -s $_file ]] || _code=1
-	rm -- "$_file"
-	return $_code
-}
+# Under `set -u`, bash 4.4 cannot read $! before the first job.
+: &
+# shellcheck disable=SC2218 # This is the builtin.
+command wait $!
+_last=$! _jobs=()
 
 # Waits for each id, and leaves the last failure in _failure. It fails only if a signal has interrupted it.
-_await() {
+_await() { # IGNORED_CODES ID...
 	local _id _code
-	for _id; do
-		builtin wait "$_id" && _code=0 || _code=$?
+	for _id in "${@:2}"; do
+		command wait "$_id" && _code=0 || _code=$?
 		if ((_code > 128)) && kill -0 "$_id" 2>/dev/null; then return $_code; fi
-		[[ $_id == *[!0-9]* ]] || _taken[_id]=1
-		case $_code:$_is_bare in
-		0:* | 141:1 | 143:1) ;; # SIGPIPE and SIGTERM mean that the job was no longer wanted.
-		127:1) ! _is_job "$_id" || _failure=127 ;;
-		*) _failure=$_code ;;
-		esac
+		[[ $_id == *[!0-9]* ]] || unset '_jobs[_id]'
+		[[ " 0 $1 " == *" $_code "* ]] || _failure=$_code
 	done
 }
 
+# SIGPIPE and SIGTERM mean that a job was no longer wanted. An id of another shell gives 127.
 _await_all() {
-	local _id _owner _ended=()
+	local _id _ended=() _code=0 _restore=-u
+	! shopt -q lastpipe || _restore=-s
+	shopt -s lastpipe
 	# shellcheck disable=SC2046 # Each id is a word.
-	_await $(jobs -p) || return
-	while read -r _owner _id; do
-		((_owner != BASHPID)) || _jobs[_id]=1
-	done <"/dev/fd/$_handed"
-	for _id in "${!_jobs[@]}"; do # An id that is still alive is no job, but for example a process substitution.
-		[[ -v _taken[_id] ]] || kill -0 "$_id" 2>/dev/null || _ended+=("$_id")
+	: | _await "141 143" $(jobs -p) || _code=$? # At the end of a pipe, bash drops no job from its list.
+	shopt $_restore lastpipe
+	((_code == 0)) || return $_code
+	for _id in "${!_jobs[@]}"; do # What is still alive is no job, but for example a process substitution.
+		kill -0 "$_id" 2>/dev/null || _ended+=("$_id")
 	done
-	_jobs=()
-	_await "${_ended[@]}" 2>/dev/null
-	builtin wait
+	_await "127 141 143" "${_ended[@]}" 2>/dev/null
+	command wait
 }
 
 wait() {
-	local - IFS=$' \n' _failure=0 _is_bare=$(($# == 0))
-	set +x
+	local - IFS=$' \n' _failure=0
+	set +mx
 	case $#:${1-} in
 	0:) _await_all || return ;;
-	*:-*) builtin wait "$@" || return ;;
-	*) _await "$@" || return ;;
+	*:-*) command wait "$@" || return ;;
+	*) _await "" "$@" || return ;;
 	esac
-	((_is_bare == 0 || _failure == 0)) ||
+	(($# > 0 || _failure == 0)) ||
 		echo "$0: line ${BASH_LINENO[0]}: a background command has failed with the exit code $_failure" >&2
 	return $_failure
 }
@@ -79,8 +57,8 @@ trap() {
 		exit 2
 	fi
 	# shellcheck disable=SC2064 # The caller has quoted the command.
-	builtin trap "$@"
+	command trap "$@"
 }
 
 set -T
-trap '{ [[ $BASHPID:${!-} == "$_shell:$_last" ]] || _note_job; } 2>&-' DEBUG
+trap '{ (($! == _last)) || _last=$! _jobs[$!]=1; } 2>&-' DEBUG
