@@ -33,6 +33,7 @@ static void forget_live_group(struct node *node, struct known_job *known)
 	const struct job *job = machine_job(node->machine, known->id);
 	if (job == NULL || !job->definition->job->group || job->live == 0)
 		return;
+	updates_remove(node->placing, known);
 	HASH_DELETE(hh, node->placing->jobs, known);
 	mem_free(known);
 }

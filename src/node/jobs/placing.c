@@ -266,6 +266,7 @@ static void forget_job(struct placing *placing, struct known_job *known)
 	mem_free(known->earlier.by_task);
 	streaks_finish(&known->streaks);
 	scheduler_job_remove(placing->scheduler, known->id);
+	updates_remove(placing, known);
 	HASH_DELETE(hh, placing->jobs, known);
 	mem_free(known);
 }

@@ -132,6 +132,7 @@ struct known_job {
 	bool lacks_room;    /* the last replacement that was tried could not start */
 	uint64_t awaited;   /* the stamp of the last command proposed for it by updates.c */
 	msec retry_at;      /* a task failed: no replacement starts before this */
+	TAILQ_ENTRY(known_job) update_link; /* while it is `updating` */
 	UT_hash_handle hh;
 };
 
@@ -195,6 +196,7 @@ void drains_wake(struct placing *placing);
 
 /* updates.c */
 void updates_add(struct placing *placing, struct known_job *known);
+void updates_remove(struct placing *placing, struct known_job *known); /* Call this before the job is freed. */
 /* The job is not examined until the command with this stamp has been applied. */
 void updates_await(struct placing *placing, struct known_job *known, uint64_t stamp);
 /* A task has failed. `partner` is its other allocation, or NULL. */

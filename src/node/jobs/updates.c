@@ -22,7 +22,7 @@
 #define SLOW_POLL_MS 1000 /* when no rollout is making progress */
 
 struct updates_state {
-	bool updating;        /* some job may be */
+	TAILQ_HEAD(, known_job) jobs; /* These have `updating` set. A turn examines no others. */
 	msec due;
 	uint64_t last_update; /* the stamp of the last command that was proposed for any job */
 };
@@ -397,7 +397,8 @@ static bool needs_promotion(const struct review *review)
 	       (review->any_new && review->progress.outdated > 0);
 }
 
-static void update_job(struct node *node, struct known_job *known, const struct job *job, msec now)
+/* Returns whether the job must be examined again. */
+static bool update_job(struct node *node, struct known_job *known, const struct job *job, msec now)
 {
 	const struct rollout *rollout = &job->rollout;
 	const struct job_update *policy = &job->definition->job->update;
@@ -440,9 +441,24 @@ static void update_job(struct node *node, struct known_job *known, const struct 
 		replace_next(&review);
 	if (known->step == REPLACE_NOTHING || known->step == REPLACE_LACKS_ROOM || known->awaited != awaited)
 		scheduler_withdraw_replacement(node->placing->scheduler, job->id);
-	known->updating = watched || review.in_flux || job_awaits_promotion(job) || review.any_stale ||
-	                  group_awaits_room(job) || (review.rolling && review.progress.outdated > 0);
 	known->update_at = known->awaited != awaited ? 0 : now + (review.rolling ? POLL_MS : SLOW_POLL_MS);
+	return watched || review.in_flux || job_awaits_promotion(job) || review.any_stale || group_awaits_room(job) ||
+	       (review.rolling && review.progress.outdated > 0);
+}
+
+static void examine_soon(struct placing *placing, struct known_job *known)
+{
+	if (!known->updating)
+		TAILQ_INSERT_TAIL(&state_of(placing)->jobs, known, update_link);
+	known->updating = true;
+	known->update_at = 0;
+}
+
+void updates_remove(struct placing *placing, struct known_job *known)
+{
+	if (known->updating)
+		TAILQ_REMOVE(&state_of(placing)->jobs, known, update_link);
+	known->updating = false;
 }
 
 void updates_await(struct placing *placing, struct known_job *known, uint64_t stamp)
@@ -453,7 +469,7 @@ void updates_await(struct placing *placing, struct known_job *known, uint64_t st
 void updates_add(struct placing *placing, struct known_job *known)
 {
 	known->awaited = state_of(placing)->last_update;
-	known->updating = state_of(placing)->updating = true;
+	examine_soon(placing, known);
 }
 
 void updates_note_failure(const struct node *node, struct known_job *known, const struct job *job,
@@ -468,10 +484,8 @@ void updates_note_failure(const struct node *node, struct known_job *known, cons
 void updates_wake(struct placing *placing, uint64_t job)
 {
 	struct known_job *known = job_known(placing, job);
-	if (known == NULL)
-		return;
-	known->updating = state_of(placing)->updating = true;
-	known->update_at = 0;
+	if (known != NULL)
+		examine_soon(placing, known);
 }
 
 void updates_turn(struct node *node)
@@ -479,24 +493,24 @@ void updates_turn(struct node *node)
 	struct placing *placing = node->placing;
 	msec now = node->host->clock.now(node->context);
 	state_of(placing)->due = MSEC_NEVER;
-	if (!state_of(placing)->updating)
-		return;
-	state_of(placing)->updating = false;
-	for (struct known_job *known = placing->jobs; known != NULL; known = known->hh.next) {
-		const struct job *job = known->updating ? machine_job(node->machine, known->id) : NULL;
-		if (job == NULL || job_kind(job) == JOB_BATCH)
-			known->updating = false;
-		else if (known->update_at <= now && machine_last_stamp(node->machine) >= known->awaited)
-			update_job(node, known, job, now);
-		state_of(placing)->updating = state_of(placing)->updating || known->updating;
-		if (known->updating && known->update_at > now)
+	for (struct known_job *known = TAILQ_FIRST(&state_of(placing)->jobs), *next; known != NULL; known = next) {
+		const struct job *job = machine_job(node->machine, known->id);
+		bool stays = job != NULL && job_kind(job) != JOB_BATCH;
+		if (stays && known->update_at <= now && machine_last_stamp(node->machine) >= known->awaited)
+			stays = update_job(node, known, job, now);
+		next = TAILQ_NEXT(known, update_link);
+		if (!stays)
+			updates_remove(placing, known);
+		else if (known->update_at > now)
 			state_of(placing)->due = msec_earlier(state_of(placing)->due, known->update_at);
 	}
 }
 
 void *updates_create(void)
 {
-	return mem_zero(sizeof(struct updates_state));
+	struct updates_state *state = mem_zero(sizeof *state);
+	TAILQ_INIT(&state->jobs);
+	return state;
 }
 
 msec updates_deadline(const struct node *node)
