@@ -308,10 +308,16 @@ int catalog_key_set(struct catalog *catalog, const struct catalog_change *change
 bool catalog_keys_full(const struct catalog *catalog);
 /* Whether catalog_change_sizes can start at this change without SQLite. */
 bool catalog_change_in_memory(const struct catalog *catalog, uint64_t seq);
-/* From `seq` on, ascending. */
-int catalog_changes(struct catalog *catalog, uint64_t seq,
+/* One key, or all keys that begin with it. */
+struct key_selection {
+	struct slice key;
+	bool is_prefix;
+};
+bool key_is_selected(struct key_selection selection, struct slice key);
+/* Visits the changes from `seq` on, ascending. Those of keys that are not `wanted` may be left out. */
+int catalog_changes(struct catalog *catalog, uint64_t seq, struct key_selection wanted,
                     int (*each)(void *context, const struct catalog_change *change), void *context);
-/* The same without lease, key and value. */
+/* Visits all changes from `seq` on, without lease, key and value. */
 int catalog_change_sizes(struct catalog *catalog, uint64_t seq,
                          int (*each)(void *context, const struct catalog_change *change), void *context);
 /* The first and the last one that are kept, without key and value. 1, or 0: there are none. */

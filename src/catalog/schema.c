@@ -66,6 +66,7 @@
  *   finished before".
  * - kv has no index on leases. Which keys a lease has is lease_key's, which most puts leave alone.
  * - kv_change is appended to only, and its seq is dense: what is kept is counted, and a version found, without an index.
+ *   Only deletions have an index by key, because kv has the last version of every other key.
  * - job_finished and allocation_finished answer which have not ended (NULL comes first) and which ended before, allocation_ended how the
  *   last one of a job ended, also while ten thousand of it have not. job_task has only tasks that wait for another attempt.
  * - topic, publication and subscription are all in memory: they are found there, by name and owner, and have no second index. Their ids are
@@ -559,6 +560,7 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	SCHEMA_13_REGISTRARS
 	SCHEMA_13_START_RULES
 	"CREATE INDEX pi_instance_error ON pi_instance (id) WHERE error IS NOT NULL;"
+	"CREATE INDEX kv_change_deletion ON kv_change (key) WHERE value IS NULL;"
 };
 
 const char *schema_migration(int version)

@@ -15,6 +15,7 @@
 #include "catalog/tables/pending.h"
 #include "catalog/tables/requests.h"
 #include "catalog/tables/secrets.h"
+#include "records/part.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -207,6 +208,10 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_CHANGES_APPEND] = "INSERT OR FAIL INTO kv_change (" ROW_NAMES(KEY_COLUMNS) ", seq, bytes)"
 				     " VALUES " TWICE(TWICE(TWICE(TWICE(TWICE(CHANGE_ROW))))),
 	[STATEMENT_CHANGES] = "SELECT " ROW_NAMES(KEY_COLUMNS) ", seq, bytes FROM kv_change WHERE seq >= ?1 ORDER BY seq",
+	/* The client chooses the version of a renewal, so its change may be at any later one. */
+	[STATEMENT_LAST_VERSIONS] = "SELECT key, iif(instr(key, '" RENEWAL_KEY "'), 0x7fffffffffffffff, version) FROM kv"
+				    " WHERE key >= ?1 UNION ALL SELECT key, version FROM kv_change"
+				    " WHERE value IS NULL AND key >= ?1 ORDER BY key",
 	[STATEMENT_CHANGE_SIZES] = "SELECT " ROW_NAMES(CHANGE_SIZE_COLUMNS) " FROM kv_change WHERE seq >= ?1 ORDER BY seq",
 	[STATEMENT_CHANGE_FIRST] = "SELECT " ROW_NAMES(CHANGE_SIZE_COLUMNS) " FROM kv_change ORDER BY seq LIMIT 1",
 	[STATEMENT_CHANGE_LAST] = "SELECT " ROW_NAMES(CHANGE_SIZE_COLUMNS) " FROM kv_change ORDER BY seq DESC LIMIT 1",

@@ -5,6 +5,7 @@
 #include "apps/ingress/caddy.h"
 #include "queries/health.h"
 #include "queries/volumes.h"
+#include "records/part.h"
 
 /* clang-format off */
 
@@ -391,8 +392,6 @@
 	" ORDER BY own AND runs DESC, runs DESC, unit DESC LIMIT 16) AS p JOIN unit AS u ON u.id = p.unit," \
 	" json_each(u.attachments) AS a WHERE a.value ->> 'path' = image" \
 	" GROUP BY 1 ORDER BY max(own * 2 + runs) DESC, max(unit) DESC"
-
-#define RENEWAL_KEY "clusterd/anonymous/" /* and a job; its anonymous volumes are named after the key's version */
 
 /* The job name of each service, the service, and whether it runs or is about to. */
 #define PROJECT_RUNNING_SERVICES \

@@ -4,6 +4,8 @@
 #ifndef CLUSTERD_RECORDS_PART_H
 #define CLUSTERD_RECORDS_PART_H
 
+#define RENEWAL_KEY "clusterd/anonymous/" /* and a job; its anonymous volumes are named after the key's version */
+
 enum part_kind {
 	PART_PUT_KEY,
 	PART_DELETE_KEY,

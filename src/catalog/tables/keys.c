@@ -243,16 +243,46 @@ static int buffered_changes(struct catalog *catalog, uint64_t seq,
 	return result;
 }
 
-int catalog_changes(struct catalog *catalog, uint64_t seq,
+bool key_is_selected(struct key_selection selection, struct slice key)
+{
+	return selection.is_prefix ? begins_with(key, selection.key) : slice_equal(key, selection.key);
+}
+
+/* Finds the last version at which a wanted key has changed, after which no stored change needs to be read. There may be
+ * far more such keys than changes, so the search advances by one key for each change that was read in vain. */
+struct last_change {
+	struct key_selection wanted;
+	sqlite3_stmt *versions;
+	uint64_t version;
+	bool is_known;
+};
+
+/* Returns 1 if the stored changes from this version on are all unwanted, or else 0 or an ERR_. */
+static int is_past_last_change(struct catalog *catalog, struct last_change *last, uint64_t version)
+{
+	int result = last->is_known ? 0 : statement_row(catalog, last->versions);
+	if (result < 0)
+		return result;
+	last->is_known = result == 0 || !key_is_selected(last->wanted, column_text(last->versions, 0));
+	if (!last->is_known && column_number(last->versions, 1) > last->version)
+		last->version = column_number(last->versions, 1);
+	return last->is_known && version > last->version;
+}
+
+int catalog_changes(struct catalog *catalog, uint64_t seq, struct key_selection wanted,
                     int (*each)(void *context, const struct catalog_change *change), void *context)
 {
 	sqlite3_stmt *statement;
+	struct last_change last = {.wanted = wanted};
 	int result = statement_get(catalog, STATEMENT_CHANGES, &statement);
+	if (result == 0)
+		result = STATEMENT_BIND(catalog, STATEMENT_LAST_VERSIONS, &last.versions, sql_name(wanted.key));
 	if (result != 0)
 		return result;
 	seq = skip_deleted(catalog, seq);
 	bind_number(statement, 1, seq);
-	while ((result = statement_row(catalog, statement)) == 1) {
+	int past = 0;
+	while (past == 0 && (result = statement_row(catalog, statement)) == 1) {
 		ROW_READ(struct catalog_key, KEY_COLUMNS);
 		struct catalog_change change = {.key = row,
 		                                .seq = column_number(statement, column),
@@ -260,9 +290,12 @@ int catalog_changes(struct catalog *catalog, uint64_t seq,
 		result = each(context, &change);
 		if (result != 0)
 			break;
+		if (!key_is_selected(wanted, row.key))
+			past = is_past_last_change(catalog, &last, row.version);
 	}
 	statement_end(statement);
-	return result == 0 ? buffered_changes(catalog, seq, each, context) : result;
+	statement_end(last.versions);
+	return past < 0 ? past : result == 0 ? buffered_changes(catalog, seq, each, context) : result;
 }
 
 static struct catalog_change column_sizes(sqlite3_stmt *statement)

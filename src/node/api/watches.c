@@ -39,11 +39,10 @@ static uint64_t hash_of(struct slice text)
 
 struct changes {
 	struct key_page page;
-	struct slice key;
+	struct key_selection wanted;
 	const char *scope; /* as from scope_key_prefix */
 	const char *namespace;
 	struct node *node;
-	bool prefix;
 	size_t looked_at;
 	size_t limit;
 	uint64_t version; /* of the last one that was looked at; 0: none was */
@@ -54,9 +53,7 @@ static bool matches(const struct changes *changes, struct slice key)
 {
 	if (changes->scope[0] != '\0' && !scope_has_key(changes->scope, key))
 		return false;
-	if (!changes->prefix)
-		return slice_equal(key, changes->key);
-	return key.size >= changes->key.size && slice_equal((struct slice){key.data, changes->key.size}, changes->key);
+	return key_is_selected(changes->wanted, key);
 }
 
 /* Changes of one version are not divided: who goes on from a version must not miss some of it. */
@@ -111,9 +108,8 @@ static size_t may_look_at(const struct node *node)
 static void go_on(struct node *node, struct waiter *take_waiter)
 {
 	struct changes changes = {
-		.key = {text_slice(take_waiter->text).data, take_waiter->second},
+		.wanted = {{text_slice(take_waiter->text).data, take_waiter->second}, take_waiter->kind == WAIT_PREFIX},
 		.scope = text_slice(take_waiter->text).data + take_waiter->second,
-		.prefix = take_waiter->kind == WAIT_PREFIX,
 		.limit = may_look_at(node),
 		.node = node,
 	};
@@ -121,7 +117,7 @@ static void go_on(struct node *node, struct waiter *take_waiter)
 	uint64_t seq;
 	int code = machine_changes_from(node->machine, take_waiter->more, &seq);
 	if (code == 1)
-		code = catalog_changes(node->catalog, seq, look_at, &changes);
+		code = catalog_changes(node->catalog, seq, changes.wanted, look_at, &changes);
 	node->api->changes_looked_at += changes.looked_at;
 	uint64_t next = changes.more ? changes.version + 1 : machine_applied_index(node->machine) + 1;
 	if (code == ERR_COMPACTED) {

@@ -8,6 +8,7 @@
 
 #include "base/memory.h"
 #include "catalog/statement.h"
+#include "records/part.h"
 
 #include <stdio.h>
 
@@ -130,7 +131,7 @@ static void changes_are_found_by_version_and_go_from_the_front(void **state)
 		assert_int_equal(seq, found[i][1]);
 	}
 	must(fixture, catalog_changes_delete(fixture->catalog, 2));
-	must(fixture, catalog_changes(fixture->catalog, 1, note_change, &seen));
+	must(fixture, catalog_changes(fixture->catalog, 1, (struct key_selection){.is_prefix = true}, note_change, &seen));
 	assert_string_equal(buffer_string(&seen.text), "2:deleted;3:x;4:y;");
 	assert_int_equal(must(fixture, catalog_changes_kept(fixture->catalog, &first, &last)), 1);
 	assert_int_equal(first.seq, 2);
@@ -197,6 +198,47 @@ static void commit_larger_than_the_cache_reads_each_page_about_once(void **state
 	assert_in_range(reads, pages / 4, pages * 2);
 }
 
+static int count_change(void *count, const struct catalog_change *change)
+{
+	(void)change;
+	++*(int *)count;
+	return 0;
+}
+
+/* Returns how many changes were visited. */
+static int read_changes(struct fixture *fixture, uint64_t seq, const char *key, bool is_prefix)
+{
+	int count = 0;
+	must(fixture, catalog_changes(fixture->catalog, seq, (struct key_selection){slice_of(key), is_prefix},
+	                              count_change, &count));
+	assert_in_range(sqlite3_stmt_status(fixture->catalog->statements[STATEMENT_LAST_VERSIONS],
+	                                    SQLITE_STMTSTATUS_VM_STEP, true),
+	                0, 100 + 50 * count);
+	return count;
+}
+
+static void changes_after_the_last_wanted_one_are_not_read(void **state)
+{
+	struct fixture *fixture = *state;
+	must(fixture, catalog_begin(fixture->catalog));
+	for (uint64_t seq = 1; seq <= 1000; seq++) {
+		char name[32];
+		snprintf(name, sizeof name, "%s%04d", seq == 30 ? RENEWAL_KEY : seq <= 10 ? "a/" : "b/", (int)seq);
+		struct catalog_change change = {.seq = seq};
+		change.key = (struct catalog_key){.key = slice_of(name), .value = SLICE("x"), .version = seq};
+		must(fixture, catalog_key_set(fixture->catalog, &change));
+	}
+	put(fixture, SLICE(RENEWAL_KEY "0030"), SLICE(""), 1);
+	must(fixture, catalog_commit(fixture->catalog));
+	assert_int_equal(read_changes(fixture, 1, "absent", false), 1);
+	assert_int_equal(read_changes(fixture, 1, "b/0020", false), 21);
+	assert_int_equal(read_changes(fixture, 1, "a/", true), 21);
+	assert_int_equal(read_changes(fixture, 1, RENEWAL_KEY, true), 1000);
+	change(fixture, 1001, 1001, NULL);
+	assert_int_equal(read_changes(fixture, 1, "k", false), 1001);
+	assert_int_equal(read_changes(fixture, 1000, "b/", true), 2);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, fixture_setup, fixture_teardown)
 
 int main(void)
@@ -206,6 +248,7 @@ int main(void)
 		TEST(value_comes_back_byte_for_byte_whatever_it_is),
 		TEST(key_that_is_not_there_is_no_error),
 		TEST(changes_are_found_by_version_and_go_from_the_front),
+		TEST(changes_after_the_last_wanted_one_are_not_read),
 		TEST(leases_have_keys_of_their_own),
 		TEST(commit_larger_than_the_cache_reads_each_page_about_once),
 	};

@@ -139,18 +139,36 @@ static void check_list(struct model *model, size_t which)
 	expect_equal(&found, &expected);
 }
 
+struct watch {
+	struct key_selection wanted;
+	struct buffer *out;
+};
+
+static int print_wanted(void *context, const struct catalog_change *change)
+{
+	const struct watch *watch = context;
+	return key_is_selected(watch->wanted, change->key.key) ? print_change(watch->out, change) : 0;
+}
+
 static void check_changes(struct model *model, bool sizes)
 {
 	struct buffer found = BUFFER_EMPTY, expected = BUFFER_EMPTY;
 	uint64_t from = model->first - 1 + below(model, model->last - model->first + 3);
 	uint64_t seq = 0;
+	const char *name = names[below(model, KEYS)];
+	struct key_selection wanted = {{name, below(model, strlen(name) + 1)}, below(model, 2)};
 	if (sizes)
 		must(model->fixture, catalog_change_sizes(model->catalog, from, print_size, &found));
 	else
-		must(model->fixture, catalog_changes(model->catalog, from, print_change, &found));
+		must(model->fixture,
+		     catalog_changes(model->catalog, from, wanted, print_wanted, &(struct watch){wanted, &found}));
 	from = from < model->first ? model->first : from;
-	for (uint64_t i = from; i <= model->last; i++)
-		(sizes ? print_size : print_change)(&expected, &model->changes[i]);
+	for (uint64_t i = from; i <= model->last; i++) {
+		if (sizes)
+			print_size(&expected, &model->changes[i]);
+		else
+			print_wanted(&(struct watch){wanted, &expected}, &model->changes[i]);
+	}
 	expect_equal(&found, &expected);
 	/* Here a change's version equals its seq. */
 	must(model->fixture, catalog_change_find(model->catalog, model->first, model->last, from, &seq));

@@ -7,6 +7,7 @@
 #include "node_fixture.h"
 
 #include "base/memory.h"
+#include "records/part.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -376,17 +377,21 @@ static void watch_is_answered_with_nothing_before_who_asks_gives_up(void **state
 	assert_keys("a@%" PRIu64 "=1", version);
 }
 
+/* The version of this key does not tell when it last changed, so its watch has to look at all changes. */
+#define QUIET_KEY RENEWAL_KEY "a"
+
 /* Asked again, it is not to look at all of that once more. */
 static void watch_that_has_looked_at_much_in_vain_is_told_how_far_it_is(void **state)
 {
 	(void)state;
+	puts_key(QUIET_KEY, "");
 	uint64_t first = puts_hundred();
 	uint32_t answers = fixture->answered.count;
-	watches("a", false, first);
+	watches(QUIET_KEY, false, first);
 	must_be_waiting(answers);
 	for (int i = 0; i < 6; i++)
 		puts_hundred();
-	watches("a", false, first);
+	watches(QUIET_KEY, false, first);
 	assert_int_equal(fixture->answered.body, CLUSTERD__WIRE__RESPONSE__BODY_CHANGES);
 	assert_keys("%s", "");
 	assert_int_equal(fixture->answered.number, node_applied_index(fixture->node) + 1);
@@ -395,17 +400,18 @@ static void watch_that_has_looked_at_much_in_vain_is_told_how_far_it_is(void **s
 static void watches_that_are_many_do_not_hold_up_one_turn(void **state)
 {
 	(void)state;
+	puts_key(QUIET_KEY, "");
 	uint64_t first = puts_hundred();
 	for (int i = 0; i < 30; i++)
 		puts_hundred();
 	uint64_t end = node_applied_index(fixture->node) + 1;
-	watches("a", false, first);
+	watches(QUIET_KEY, false, first);
 	assert_int_equal(fixture->answered.number, end);
 	for (int i = 0; i < 10; i++)
-		watches("a", false, first);
+		watches(QUIET_KEY, false, first);
 	assert_int_equal(fixture->answered.number, first + 1);
 	node_fixture_settle(fixture);
-	watches("a", false, first + 1);
+	watches(QUIET_KEY, false, first + 1);
 	assert_int_equal(fixture->answered.number, end);
 }
 
