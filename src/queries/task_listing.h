@@ -6,6 +6,7 @@
 #include "base/json_writer.h"
 #include "queries/jobs.h"
 #define TASK_USAGE_WAIT_MS 3000 /* for one node */
+#define TASKS_ASKED_TOGETHER 40 /* This covers FIRST_RUNNING_TASKS. */
 
 /* clang-format off */
 #define TASK_SETTING(name) \

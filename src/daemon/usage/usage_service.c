@@ -197,7 +197,7 @@ static void sample_done(struct job *job)
 	struct errand *sample = (struct errand *)job;
 	struct usage_service *service = sample->service;
 	msec wall = loop_wall(service->loop) + 1000;
-	task_usage_keep(service->allocations, sample->tasks, sample->task_count);
+	task_usage_keep(service->allocations, sample->tasks, sample->task_count, sample->now);
 	buffer_clear(&service->present);
 	buffer_append_slice(&service->present, buffer_slice(&sample->json));
 	loop_timer_set(service->timer, loop_now(service->loop) + 1100 + USAGE_STEP_MS - wall % USAGE_STEP_MS);

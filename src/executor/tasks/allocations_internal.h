@@ -326,6 +326,11 @@ bool task_report_kept(struct allocations *allocations, uint64_t id);
 
 /* ---- The state that all of them share ---- */
 
+struct cpu_reading {
+	msec time; /* by the loop's clock */
+	uint64_t cpu_ms;
+};
+
 struct task {
 	uint64_t id;
 	struct allocations *allocations;
@@ -380,6 +385,7 @@ struct task {
 	int exit_signal;
 	uint64_t dropped; /* bytes of its output that the disk did not take */
 	struct program_usage usage; /* the most that is known so far */
+	struct cpu_reading readings[2]; /* The last two samples, the older first. Its start stands in for missing ones. */
 	msec started_ms;
 	msec ended_ms;
 	char text[ALLOCATION_TEXT_SIZE];

@@ -308,6 +308,7 @@ static void on_started(void *context, int pid, msec started_ms, msec ran)
 	close_streams(task);
 	task->pid = pid;
 	task->started_ms = started_ms;
+	task->readings[0] = task->readings[1] = (struct cpu_reading){.time = since};
 	task_enforce_limits(task);
 	task_personal_expect_client(task);
 	if (!task->stopping) {

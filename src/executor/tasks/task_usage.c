@@ -5,13 +5,12 @@
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "executor/tasks/allocations_internal.h"
-#include "os/clock.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-#define INTERVAL_MS 250
+#define SPAN_MIN_MS 1000 /* CPU time is counted in ticks, which would distort the average of a shorter time. */
 
 /* All personal jobs of one owner have the same name, so their ids tell them apart. */
 static const char *name_in_reports(const struct task *task, struct arena *arena)
@@ -79,7 +78,7 @@ static struct task_usage *owner_of(const struct processes *processes, const stru
 	return owner;
 }
 
-static void sample(struct task_usage *all, size_t count, bool with_memory)
+void task_usage_sample(struct task_usage *all, size_t count)
 {
 	struct processes processes = {0};
 	uint64_t per_second = (uint64_t)sysconf(_SC_CLK_TCK);
@@ -90,33 +89,30 @@ static void sample(struct task_usage *all, size_t count, bool with_memory)
 		const struct process *command = processes_find(&processes, all[i].pid);
 		all[i].supervisor = command != NULL ? command->parent : 0;
 		all[i].cpu_ms = 0;
-		all[i].memory.files = command != NULL && with_memory
-		                              ? resident_of_root(all[i].pid) + resident_of_mounts(all[i].pid)
-		                              : 0;
+		all[i].memory.files = command != NULL ? resident_of_root(all[i].pid) + resident_of_mounts(all[i].pid)
+		                                      : 0;
 	}
 	qsort(all, count, sizeof *all, by_supervisor);
 	for (size_t i = 0; i < processes.count; i++) {
 		struct task_usage *owner = owner_of(&processes, &processes.all[i], all, count);
-		if (owner != NULL)
-			owner->cpu_ms += processes.all[i].ticks * 1000 / per_second;
-		if (owner != NULL && with_memory)
-			resident_add(&owner->memory, &processes.all[i]);
+		if (owner == NULL)
+			continue;
+		owner->cpu_ms += processes.all[i].ticks * 1000 / per_second;
+		resident_add(&owner->memory, &processes.all[i]);
 	}
 	processes_finish(&processes);
 }
 
-void task_usage_sample(struct task_usage *all, size_t count)
-{
-	sample(all, count, true);
-}
-
-void task_usage_keep(const struct allocations *allocations, const struct task_usage *all, size_t count)
+void task_usage_keep(const struct allocations *allocations, const struct task_usage *all, size_t count, msec time)
 {
 	for (const struct task_usage *one = all; one < all + count; one++) {
 		struct task *task;
 		HASH_FIND(hh, allocations->tasks, &one->id, sizeof one->id, task);
-		if (task != NULL && task->supervised != NULL && one->supervisor > 1)
-			task_note_usage(task, (struct program_usage){one->cpu_ms, resident_total(&one->memory)});
+		if (task == NULL || task->supervised == NULL || one->supervisor <= 1)
+			continue;
+		task_note_usage(task, (struct program_usage){one->cpu_ms, resident_total(&one->memory)});
+		task->readings[0] = task->readings[1];
+		task->readings[1] = (struct cpu_reading){time, one->cpu_ms};
 	}
 }
 
@@ -131,8 +127,11 @@ uint64_t task_usage_cpu_since(const struct task_usage *task, const struct task_u
 void task_usage_prepare(const struct allocations *allocations, uint64_t job, struct buffer *tasks)
 {
 	for (const struct task *task = allocations->tasks; task != NULL; task = task->hh.next) {
-		const struct task_usage entry = {
-			.pid = task->pid, .id = task->id, .peak_memory = task->usage.peak_memory};
+		const struct task_usage entry = {.pid = task->pid,
+		                                 .id = task->id,
+		                                 .peak_memory = task->usage.peak_memory,
+		                                 .span = loop_now(allocations->loop) - task->readings[0].time,
+		                                 .cpu_ms_then = task->readings[0].cpu_ms};
 		if (task_job(task) == job && task->supervised != NULL && task->pid > 0)
 			buffer_append(tasks, &entry, sizeof entry);
 	}
@@ -142,20 +141,15 @@ void task_usage_measure(struct buffer *tasks)
 {
 	struct task_usage *all = (struct task_usage *)(void *)tasks->data;
 	size_t count = tasks->size / sizeof *all;
-	struct buffer earlier = BUFFER_EMPTY;
 	struct buffer out = BUFFER_EMPTY;
 	struct json_writer json = {.out = &out};
-	msec start = monotonic_ms();
-	sample(all, count, false);
-	buffer_append_slice(&earlier, buffer_slice(tasks));
-	usleep(count > 0 ? INTERVAL_MS * 1000 : 0);
-	uint64_t elapsed = (uint64_t)(monotonic_ms() - start);
-	sample(all, count, true);
+	task_usage_sample(all, count);
 	json_begin_array(&json, NULL);
 	for (size_t i = 0; i < count; i++) {
 		if (all[i].supervisor <= 1)
 			continue;
-		uint64_t used = task_usage_cpu_since(&all[i], (struct task_usage *)(void *)earlier.data, count);
+		uint64_t used = all[i].cpu_ms > all[i].cpu_ms_then ? all[i].cpu_ms - all[i].cpu_ms_then : 0;
+		uint64_t elapsed = (uint64_t)(all[i].span > SPAN_MIN_MS ? all[i].span : SPAN_MIN_MS);
 		uint64_t percent = (100 * used + elapsed / 2) / elapsed;
 		json_begin_object(&json, NULL);
 		json_write_uint(&json, "allocation", all[i].id);
@@ -166,7 +160,6 @@ void task_usage_measure(struct buffer *tasks)
 		json_end_object(&json);
 	}
 	json_end_array(&json);
-	buffer_finish(&earlier);
 	buffer_finish(tasks);
 	*tasks = out;
 }

@@ -14,6 +14,8 @@ struct task_usage {
 	bool adopted;         /* an earlier daemon started it */
 	pid_t pid;            /* 0: it does not run */
 	uint64_t peak_memory; /* task_usage_prepare sets this to the most of the earlier samples. */
+	msec span;            /* It also sets the time since the sample before the last, */
+	uint64_t cpu_ms_then; /* and the CPU time in that sample. */
 	/* The measurements. */
 	pid_t supervisor; /* 1 or less: the task has exited, and the others mean nothing */
 	uint64_t cpu_ms;  /* since it started */
@@ -24,8 +26,9 @@ struct task_usage {
 struct task_usage *task_usage_list(const struct allocations *allocations, struct arena *arena, size_t *ret_count);
 /* Fills in the measurements, and reorders the list. It blocks, on any thread. */
 void task_usage_sample(struct task_usage *all, size_t count);
-/* Counts samples towards what the tasks report when they end. The kernel knows the peak of only their largest process. */
-void task_usage_keep(const struct allocations *allocations, const struct task_usage *all, size_t count);
+/* Counts the samples of that time towards the tasks' present use of CPU, and towards what they report when they end. The
+ * kernel knows the peak of only their largest process. */
+void task_usage_keep(const struct allocations *allocations, const struct task_usage *all, size_t count, msec time);
 /* The CPU time in ms that a task has used since an earlier sample. If that lacks it: since it started, or 0 if it was
  * adopted. */
 uint64_t task_usage_cpu_since(const struct task_usage *task, const struct task_usage *earlier, size_t count);
@@ -35,7 +38,7 @@ void task_usage_directories(const struct allocations *allocations,
 
 /* Appends what task_usage_measure needs to know of this node's tasks of a job. */
 void task_usage_prepare(const struct allocations *allocations, uint64_t job, struct buffer *tasks);
-/* Replaces that by the JSON of ReadOutput.usage_of_job. It blocks for a quarter of a second, on any thread. */
+/* Replaces that by the JSON of ReadOutput.usage_of_job. It reads /proc, on any thread. */
 void task_usage_measure(struct buffer *tasks);
 
 /* task_prepare.c. The same two steps for ReadOutput.prepared_of_job; the second reads whole directories. */

@@ -1,4 +1,4 @@
-/* Lists the running tasks of a job with what they use. It asks their nodes one after the other. */
+/* Lists the running tasks of a job with what they use. It asks several of their nodes at once. */
 #include "http/internal.h"
 #include "queries/task_listing.h"
 
@@ -8,11 +8,16 @@ struct listing {
 	struct buffer usage;
 	uint64_t node;
 	uint64_t job;
+	struct native natives[TASKS_ASKED_TOGETHER];
+	size_t awaited;
 };
 
 static void release(struct exchange *exchange)
 {
-	buffer_finish(&((struct listing *)exchange->state)->usage);
+	struct listing *listing = exchange->state;
+	for (size_t i = 0; i < TASKS_ASKED_TOGETHER; i++)
+		native_finish(&listing->natives[i]);
+	buffer_finish(&listing->usage);
 }
 
 static void reply_listing(struct exchange *exchange, const struct listing *listing)
@@ -35,33 +40,41 @@ static void reply_listing(struct exchange *exchange, const struct listing *listi
 
 static void ask_next(struct exchange *exchange);
 
+static void note_answer(struct exchange *exchange)
+{
+	if (--((struct listing *)exchange->state)->awaited == 0)
+		ask_next(exchange);
+}
+
 static void measured(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
 {
 	(void)response;
 	task_listing_add_usage(&((struct listing *)exchange->state)->usage, payload);
-	ask_next(exchange);
+	note_answer(exchange);
 }
 
 static bool skip_node(struct exchange *exchange, const Clusterd__Wire__Error *error)
 {
 	(void)error;
-	ask_next(exchange);
+	note_answer(exchange);
 	return true;
 }
 
 static void ask_next(struct exchange *exchange)
 {
 	struct listing *listing = exchange->state;
-	if (!task_listing_next(listing->rows, &listing->node, &listing->job)) {
-		reply_listing(exchange, listing);
-		return;
+	msec deadline = loop_now(exchange->http->loop) + TASK_USAGE_WAIT_MS;
+	while (listing->awaited < TASKS_ASKED_TOGETHER &&
+	       task_listing_next(listing->rows, &listing->node, &listing->job)) {
+		struct native *native = &listing->natives[listing->awaited++];
+		Clusterd__Wire__ReadOutput *body = native_prepare(exchange, native, BODY(READ_OUTPUT));
+		body->node = listing->node;
+		body->usage_of_job = listing->job;
+		native->failed = skip_node;
+		native_wait(native, SLICE(""), measured, deadline, note_answer);
 	}
-	Clusterd__Wire__ReadOutput *body = native_prepare(exchange, &exchange->native, BODY(READ_OUTPUT));
-	body->node = listing->node;
-	body->usage_of_job = listing->job;
-	exchange->native.failed = skip_node;
-	native_wait(&exchange->native, SLICE(""), measured, loop_now(exchange->http->loop) + TASK_USAGE_WAIT_MS,
-	            ask_next);
+	if (listing->awaited == 0)
+		reply_listing(exchange, listing);
 }
 
 static void listed(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)

@@ -195,7 +195,7 @@ static bool is_sampled(uint64_t id)
 	size_t count;
 	struct task_usage *all = task_usage_list(fixture.allocations, &arena, &count);
 	task_usage_sample(all, count);
-	task_usage_keep(fixture.allocations, all, count);
+	task_usage_keep(fixture.allocations, all, count, loop_now(fixture.loop));
 	bool complete = count == 1 && all->id == id && resident_total(&all->memory) >= 4 * 48 * MIB;
 	arena_finish(&arena);
 	return complete;
@@ -209,6 +209,23 @@ static void peak_memory_is_that_of_all_processes_once_they_were_sampled(void **s
 	allocations_stop(fixture.allocations, 1);
 	wait_until(has_ended, 1);
 	assert_in_range(fixture.told[1].usage.peak_memory, 4 * 48 * MIB, 8 * 48 * MIB);
+}
+
+static void cpu_is_the_average_since_the_sample_before_the_last(void **state)
+{
+	(void)state;
+	struct buffer tasks = BUFFER_EMPTY;
+	start_with_ids(1, "");
+	wait_until(runs, 1);
+	for (uint64_t i = 1; i <= 3; i++)
+		task_usage_keep(fixture.allocations, &(struct task_usage){.id = 1, .supervisor = 2, .cpu_ms = i}, 1,
+		                loop_now(fixture.loop) - 35000 + (msec)i * 10000);
+	task_usage_prepare(fixture.allocations, order_of(1, NULL, 0).job, &tasks);
+	const struct task_usage *task = (const void *)tasks.data;
+	assert_int_equal(tasks.size, sizeof *task);
+	assert_int_equal(task->cpu_ms_then, 2);
+	assert_in_range(task->span, 15000, 24999);
+	buffer_finish(&tasks);
 }
 
 static void exit_record_of_release_0_7_has_no_usage(void **state)
@@ -238,6 +255,7 @@ int main(int argc, char **argv)
 		FACT(memory_limit_survives_a_restart_of_the_daemon),
 		FACT(assigned_port_that_another_program_holds_is_given_back),
 		FACT(peak_memory_is_that_of_all_processes_once_they_were_sampled),
+		FACT(cpu_is_the_average_since_the_sample_before_the_last),
 		FACT(exit_record_of_release_0_7_has_no_usage),
 		FACT(id_is_reused_only_after_its_last_user_has_exited),
 		FACT(fenced_task_is_killed_at_its_deadline_without_a_daemon),

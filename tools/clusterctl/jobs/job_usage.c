@@ -4,15 +4,21 @@
 
 #include "queries/task_listing.h"
 
-static void ask_node(struct context *context, uint64_t node, uint64_t job, struct buffer *usage)
+static void ask_nodes(struct context *context, struct slice rows, struct buffer *usage)
 {
-	struct reply reply;
-	struct error error;
-	if (client_ask(context->client, REQUEST(read_output, ReadOutput, .node = node, .usage_of_job = job), SLICE(""),
-	               &reply, &error) != 0)
-		return;
-	task_listing_add_usage(usage, reply.payload);
-	reply_finish(&reply);
+	struct sent_request *sent[TASKS_ASKED_TOGETHER];
+	size_t count = 0;
+	for (uint64_t node = 0, job = 0; count < TASKS_ASKED_TOGETHER && task_listing_next(rows, &node, &job);)
+		sent[count++] = client_send(context->client,
+		                            REQUEST(read_output, ReadOutput, .node = node, .usage_of_job = job),
+		                            SLICE(""));
+	for (size_t i = 0; i < count; i++) {
+		struct reply reply;
+		if (client_collect(context->client, sent[i], &reply, &(struct error){0}) != 0)
+			continue;
+		task_listing_add_usage(usage, reply.payload);
+		reply_finish(&reply);
+	}
 }
 
 /* Columns that end in _ms are printed as points in time. */
@@ -47,8 +53,7 @@ void print_usage(struct context *context, const struct job_ref *job)
 	if (client_ask(context->client, QUERY(sql, &parameter, 1), SLICE(""), &reply, &error) != 0)
 		return;
 	client_set_timeout(context->client, msec_earlier(context->timeout, TASK_USAGE_WAIT_MS));
-	for (uint64_t node = 0, run = 0; task_listing_next(reply.payload, &node, &run);)
-		ask_node(context, node, run, &usage);
+	ask_nodes(context, reply.payload, &usage);
 	client_set_timeout(context->client, context->timeout);
 	task_listing_write(&(struct json_writer){.out = &tasks}, NULL, reply.payload, buffer_slice(&usage));
 	buffer_clear(&usage);
