@@ -8,6 +8,7 @@
 #include "records/root_daemon.h"
 
 #include <fcntl.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/utsname.h>
@@ -68,6 +69,7 @@ struct findings {
 	struct found_tool tools[TOOL_COUNT];
 	const char *sandbox_obstacle;
 	const char *image_obstacle;
+	enum router_finding user_namespaces;
 	struct error sandbox_task; /* why the trial task has failed in a sandbox */
 	struct error network_task; /* and in a network */
 	struct error policy;       /* ERR_DENIED: skopeo cannot load it */
@@ -186,7 +188,7 @@ static void write_kernel(const struct findings *findings, struct json_writer *js
 		const char *name;
 		enum router_finding finding;
 	} features[] = {
-		{"user_namespaces", try_user_namespace(findings)},
+		{"user_namespaces", findings->user_namespaces},
 		{"mount_setattr", finding_of(runtime_fits_kernel())},
 		{"cgroup_memory", finding_of(examination->has_cgroup_limits)},
 		{"tun", finding_of(has_tun())},
@@ -482,28 +484,80 @@ static void write_install(const struct packages *packages, struct json_writer *j
 	buffer_finish(&command);
 }
 
+/* ---- The examination ---- */
+
+static void *try_sandbox(void *context)
+{
+	struct findings *findings = context;
+	findings->user_namespaces = try_user_namespace(findings);
+	if (findings->sandbox_obstacle == NULL)
+		task_trial_run(&findings->examination->task, false, &findings->sandbox_task);
+	return NULL;
+}
+
+static void *try_network(void *context)
+{
+	struct findings *findings = context;
+	struct examination *examination = findings->examination;
+	router_try(EXAMINATION_PROGRAM_MS, true, &examination->networks);
+	if (findings->sandbox_obstacle == NULL && examination->networks.obstacle.code == 0)
+		task_trial_run(&examination->task, true, &findings->network_task);
+	return NULL;
+}
+
+/* Both trials depend on this. Where images work, sandboxes do too. */
+static void try_bubblewrap(struct findings *findings)
+{
+	struct examination *examination = findings->examination;
+	start_tool(findings, BWRAP);
+	finish_tool(findings, BWRAP);
+	const char *problem = findings->tools[BWRAP].problem;
+	findings->image_obstacle = problem != NULL ? problem : isolation_image_obstacle(&examination->runtime);
+	if (findings->image_obstacle != NULL)
+		findings->sandbox_obstacle = problem != NULL ? problem : isolation_sandbox_obstacle();
+	examination->isolation = findings->image_obstacle == NULL     ? ISOLATES_IMAGES
+	                         : findings->sandbox_obstacle == NULL ? ISOLATES_SANDBOXES
+	                                                              : ISOLATES_NOTHING;
+	examination->isolation_is_known = problem == NULL || findings->tools[BWRAP].path == NULL;
+}
+
+static void try_other_tools(struct findings *findings)
+{
+	for (enum tool i = BWRAP + 1; i < TOOL_COUNT; i++) /* all at once, so that those that hang share their time */
+		start_tool(findings, i);
+	for (enum tool i = BWRAP + 1; i < TOOL_COUNT; i++)
+		finish_tool(findings, i);
+	try_policy(findings);
+	try_registries(findings);
+}
+
+/* The trials mostly wait for the kernel, so each runs on a thread, and writes only its own findings. */
+static void find_out(struct findings *findings)
+{
+	struct {
+		void *(*run)(void *findings);
+		pthread_t thread;
+		bool has_thread;
+	} trials[] = {{.run = try_network}, {.run = try_sandbox}};
+	try_bubblewrap(findings);
+	for (size_t i = 0; i < sizeof trials / sizeof *trials; i++)
+		trials[i].has_thread = pthread_create(&trials[i].thread, NULL, trials[i].run, findings) == 0;
+	try_other_tools(findings);
+	for (size_t i = 0; i < sizeof trials / sizeof *trials; i++) {
+		if (trials[i].has_thread)
+			pthread_join(trials[i].thread, NULL);
+		else
+			trials[i].run(findings);
+	}
+	if (findings->sandbox_task.code != 0) /* That is the cause of both failures. */
+		findings->network_task = (struct error){0};
+}
+
 void examination_run(struct examination *examination, struct json_writer *json)
 {
 	struct findings findings = {.examination = examination};
 	struct utsname system = {0};
-	for (enum tool i = 0; i < TOOL_COUNT; i++) /* all at once, so that those that hang share their time */
-		start_tool(&findings, i);
-	for (enum tool i = 0; i < TOOL_COUNT; i++)
-		finish_tool(&findings, i);
-	try_policy(&findings);
-	try_registries(&findings);
-	router_try(EXAMINATION_PROGRAM_MS, true, &examination->networks);
-	const char *bwrap = findings.tools[BWRAP].problem;
-	findings.sandbox_obstacle = bwrap != NULL ? bwrap : isolation_sandbox_obstacle();
-	findings.image_obstacle = bwrap != NULL ? bwrap : isolation_image_obstacle(&examination->runtime);
-	examination->isolation = findings.image_obstacle == NULL     ? ISOLATES_IMAGES
-	                         : findings.sandbox_obstacle == NULL ? ISOLATES_SANDBOXES
-	                                                             : ISOLATES_NOTHING;
-	examination->isolation_is_known = bwrap == NULL || findings.tools[BWRAP].path == NULL;
-	if (findings.sandbox_obstacle == NULL &&
-	    task_trial_run(&examination->task, false, &findings.sandbox_task) == 0 &&
-	    examination->networks.obstacle.code == 0)
-		task_trial_run(&examination->task, true, &findings.network_task);
+	find_out(&findings);
 	uname(&system);
 	json_write_string(json, "system", system_name(&findings));
 	json_write_string(json, "kernel", system.release);

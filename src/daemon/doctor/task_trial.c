@@ -54,17 +54,18 @@ int task_trial_run(const struct task_trial *trial, bool in_network, struct error
 	const char *place = in_network ? "network" : "sandbox";
 	struct buffer reason = BUFFER_EMPTY;
 	struct error failure = {0};
-	const struct program_call call = {
-		.argv = PROGRAM_ARGV("/proc/self/exe", TRIAL_ARGUMENT, trial->directory, place),
-		.input = buffer_slice(&trial->request),
-		.output = &reason,
-		.time_limit = TIME_LIMIT_MS};
+	char *directory = mem_format("%s%s", trial->directory, in_network ? "" : "-sandbox");
+	const struct program_call call = {.argv = PROGRAM_ARGV("/proc/self/exe", TRIAL_ARGUMENT, directory, place),
+	                                  .input = buffer_slice(&trial->request),
+	                                  .output = &reason,
+	                                  .time_limit = TIME_LIMIT_MS};
 	int code = program_run(&call, &failure);
 	if (code != 0 && reason.size == 0)
 		buffer_format(&reason, "did not finish: %s", failure.text);
 	if (reason.size != 0)
 		code = error_set(error, ERR_IO, "a program in a %s %s", place, buffer_string(&reason));
 	buffer_finish(&reason);
+	mem_free(directory);
 	return code;
 }
 

@@ -9,13 +9,13 @@
 
 struct task_trial {
 	struct buffer request; /* the packed isolation request */
-	char *directory;       /* exists only during a trial */
+	char *directory;       /* exists only during a trial in a network; the other trial adds a suffix */
 };
 
 /* The trial keeps no pointer to the arguments. */
 void task_trial_init(struct task_trial *trial, const struct config *config, const char *node_address);
 void task_trial_finish(struct task_trial *trial);
-/* Blocks for up to 15 s. Any thread may call it, but only one at a time. */
+/* Blocks for up to 15 s. Any thread may call it, but only one at a time for each `in_network`. */
 int task_trial_run(const struct task_trial *trial, bool in_network, struct error *error);
 
 /* Call it early in main. If this process is to carry out a trial, it does so and exits. */

@@ -65,7 +65,7 @@ inside a sh -c 'echo 0 >/proc/sys/net/ipv4/ip_forward'
 until_true "the job's router has gone" eval '! has_leftovers a'
 before=$(traces a && value_of a "SELECT count(*) FROM job")
 same "a program in a network calls its node" "$(report a 'features["networks"]["reason"]')" None
-same "that leaves nothing, not even a job" "$(traces a && value_of a "SELECT count(*) FROM job" && find "$work/a" -name doctor)" "$before"
+same "that leaves nothing, not even a job" "$(traces a && value_of a "SELECT count(*) FROM job" && find "$work/a" -name "doctor*")" "$before"
 same "and does not turn forwarding on" "$(inside a cat /proc/sys/net/ipv4/ip_forward)" 0
 inside a nft 'add table ip firewall; add chain ip firewall input { type filter hook input priority 0; iifname "cdn*" drop; }'
 same "a firewall is found" "$(report a 'features["sandboxes"]["works"], features["networks"]["reason"]')" \
