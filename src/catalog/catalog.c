@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "catalog/file/guard.h"
 #include "catalog/tables/pending.h"
+#include "catalog/tables/searched_rows.h"
 #include "catalog/schema.h"
 #include "catalog/statement.h"
 #include "catalog/file/wal_again.h"
@@ -165,6 +166,14 @@ static int empty_wal(struct catalog *catalog)
 	return 0;
 }
 
+static void note_written_row(void *context, int operation, const char *database, const char *table, sqlite3_int64 id)
+{
+	struct catalog *catalog = context;
+	recent_row_written(&catalog->recent, operation, database, table, id);
+	if (operation != SQLITE_DELETE)
+		searched_rows_note_write(catalog->searched_rows, table, id, catalog->applied_index);
+}
+
 static int set_up(struct catalog *catalog)
 {
 	int64_t version = 0, page_size = 0;
@@ -203,7 +212,7 @@ static int set_up(struct catalog *catalog)
 	if (result != 0)
 		return result;
 	catalog->page_size = (uint32_t)page_size;
-	sqlite3_update_hook(catalog->database, recent_row_written, &catalog->recent);
+	sqlite3_update_hook(catalog->database, note_written_row, catalog);
 	sqlite3_wal_hook(catalog->database, note_wal_size, catalog); /* and so no automatic checkpoint */
 	result = migrate(catalog, version);
 	/* A read in WAL mode, so that what is noted is what it sees from now on: a file that was not in it looks another one after. */
@@ -223,6 +232,7 @@ static int open_catalog(const char *path, const char *vfs, bool is_scratch, stru
 	catalog->writes = writes;
 	catalog->is_scratch = is_scratch;
 	catalog->pending = pending_create(database);
+	catalog->searched_rows = searched_rows_create(sqlite3_db_filename(database, "main"));
 	sqlite3_busy_timeout(database, BUSY_TIMEOUT_MS);
 	result = set_up(catalog);
 	if (result != 0) {
@@ -262,6 +272,7 @@ void catalog_close(struct catalog *catalog)
 	assert(code == SQLITE_OK);
 	wal_writes_destroy(catalog->writes);
 	pending_destroy(catalog->pending);
+	searched_rows_destroy(catalog->searched_rows);
 	catalog_forget_expiry_groups(catalog);
 	buffer_finish(&catalog->row);
 	mem_free(catalog->recent.ring);

@@ -92,7 +92,8 @@ static int authorize(void *context, int action, const char *first, const char *s
 		allowed = strcmp(first, "sqlite_master") == 0;
 		break;
 	case SQLITE_PRAGMA:
-		allowed = listed(pragmas, sizeof pragmas / sizeof pragmas[0], first);
+		allowed = listed(pragmas, sizeof pragmas / sizeof pragmas[0], first) ||
+		          (second == NULL && strcmp(first, "schema_version") == 0); /* for file_reference */
 		break;
 	default: /* writes, ATTACH, BEGIN, SAVEPOINT, … */
 		break;

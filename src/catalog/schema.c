@@ -561,6 +561,7 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	SCHEMA_13_START_RULES
 	"CREATE INDEX pi_instance_error ON pi_instance (id) WHERE error IS NOT NULL;"
 	"CREATE INDEX kv_change_deletion ON kv_change (key) WHERE value IS NULL;"
+	"CREATE INDEX instance_label_long ON instance_label (instance, name, value) WHERE " SQL_LABEL_HAS_ROOM_FOR_HASH ";"
 };
 
 const char *schema_migration(int version)

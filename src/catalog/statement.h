@@ -237,6 +237,7 @@ struct catalog {
 	bool in_transaction;
 	bool foreign_write;        /* another program has changed the tables */
 	bool installing;           /* from catalog_expect_install to catalog_accept */
+	struct searched_rows *searched_rows;
 	uint64_t applied_index;    /* as this handle last wrote or found it */
 	uint64_t deadlines_up_to;  /* this handle has stored no deadline of a higher instance */
 	unsigned int data_version; /* of the file, after our last commit */

@@ -66,7 +66,7 @@ static void add_ended_release(void *context, uint64_t instance)
 struct file_search file_inventory_begin(struct file_inventory *inventory, msec now)
 {
 	*inventory = (struct file_inventory){.now = now};
-	return (struct file_search){add_reference, add_stored, add_ended_release, inventory, add_released};
+	return (struct file_search){add_reference, add_stored, add_ended_release, inventory, add_released, false};
 }
 
 void file_inventory_finish(struct file_inventory *inventory)

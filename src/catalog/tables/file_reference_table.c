@@ -93,7 +93,7 @@ static void add_row(void *context, const struct file_reference *reference)
 static int first_row(sqlite3_vtab_cursor *base, int index, const char *index_name, int count, sqlite3_value **values)
 {
 	struct cursor *cursor = (struct cursor *)base;
-	const struct file_search search = {.reference = add_row, .context = cursor};
+	const struct file_search search = {.reference = add_row, .context = cursor, .skips_searched_rows = true};
 	(void)index, (void)index_name, (void)count, (void)values;
 	int code = cursor->searched ? SQLITE_OK : file_search_run(((struct table *)base->pVtab)->database, &search);
 	cursor->searched = true;

@@ -2,7 +2,10 @@
 #include "catalog/tables/file_references.h"
 
 #include "base/json.h"
+#include "base/memory.h"
 #include "catalog/statement.h"
+#include "catalog/tables/partial_indexes.h"
+#include "catalog/tables/searched_rows.h"
 
 #include <stdlib.h>
 
@@ -15,17 +18,20 @@
 static const char tables_sql[] =
 	"SELECT name, EXISTS (SELECT 1 FROM pragma_table_info(s.name) WHERE name = 'instance'),"
 	" (SELECT group_concat(printf('\"%w\"', name)) FROM pragma_table_xinfo(s.name)"
-	"  WHERE type <> 'INTEGER' OR s.sql NOT GLOB '*) STRICT*') FROM sqlite_schema AS s"
+	"  WHERE type <> 'INTEGER' OR s.sql NOT GLOB '*) STRICT*'), s.sql NOT LIKE '%WITHOUT%ROWID%',"
+	" (SELECT schema_version FROM pragma_schema_version), (SELECT value FROM meta WHERE key = 'applied_index')"
+	" FROM sqlite_schema AS s"
 	" WHERE type = 'table' AND name NOT GLOB 'sqlite_*' AND name NOT IN ('kv_change', 'file', 'private_file', 'unit',"
 	" 'pi_history', 'session', 'allocation', 'definition_reference', 'stored_file', 'file_owner',"
 	" 'pi_usage', 'step_result', 'incomplete_task', 'remembered_key') ORDER BY name";
+enum { TABLE_NAME, TABLE_HAS_INSTANCE, TABLE_COLUMNS, TABLE_HAS_ROWID, TABLE_SCHEMA_VERSION, TABLE_APPLIED_INDEX };
 
 /* The hash in the source of a job is that of its program, which an active job keeps. */
 #define KEPT_DEFINITIONS "WHERE kind <> 'job'" \
 	" OR (name, version) IN (SELECT name, version FROM job WHERE finished_ms IS NULL)"
 
-/* The first columns of a searched row say whose it is. */
-enum { ROW_INSTANCE, ROW_OWNER, ROW_INTERMEDIATE, ROW_REST };
+/* After its rowid, the first columns of a searched row say whose it is. */
+enum { ROW_ID, ROW_INSTANCE, ROW_OWNER, ROW_INTERMEDIATE, ROW_REST };
 static const struct searched_table {
 	const char *name, *first_columns, *condition;
 } special_tables[] = {
@@ -35,6 +41,7 @@ static const struct searched_table {
 	{"pi_checkpoint", "instance, NULL, 1", ""},
 	{"job", "instance, name, ref IS NOT NULL AND finished_ms IS NOT NULL", ""},
 	{"process", "NULL, name, 0", KEPT_DEFINITIONS},
+	{"instance_label", "instance, NULL, 0", "WHERE " SQL_LABEL_HAS_ROOM_FOR_HASH},
 };
 
 /* A job that awaits a retry keeps its program too, if its definition has a reference that says so. The jobs of early
@@ -111,6 +118,7 @@ struct search {
 	sqlite3_stmt *read_stored, *is_released; /* NULL in the catalog of an earlier release */
 	bool has_retry_programs;
 	const char *table;
+	struct row_ranges *found; /* the rows of that table that have a mention */
 };
 
 static bool is_large_value(struct slice text, struct slice object)
@@ -164,48 +172,81 @@ static int report_mention(const struct search *search, sqlite3_stmt *row, struct
 	return code != SQLITE_OK || released ? code : report(search, &reference);
 }
 
-/* Calls `take` for each row. Returns a code of SQLite's. */
-static int each_row(const struct search *search, const char *sql, int (*take)(const struct search *, sqlite3_stmt *))
+typedef int row_taker(const struct search *search, sqlite3_stmt *row);
+
+/* Calls `take` for each row. With `ranges`, the statement runs for each of them. Returns a code of SQLite's. */
+static int each_row_in(const struct search *search, const char *sql, const struct row_ranges *ranges, row_taker *take)
 {
 	sqlite3_stmt *statement = NULL;
 	int code = sqlite3_prepare_v2(search->database, sql, -1, &statement, NULL);
-	while (code == SQLITE_OK && (code = sqlite3_step(statement)) == SQLITE_ROW)
-		code = take(search, statement);
+	for (size_t i = 0; code == SQLITE_OK && i < (ranges != nullptr ? ranges->count : 1); i++) {
+		if (ranges != nullptr) {
+			sqlite3_bind_int64(statement, 1, ranges->all[i].first);
+			sqlite3_bind_int64(statement, 2, ranges->all[i].last);
+		}
+		while (code == SQLITE_OK && (code = sqlite3_step(statement)) == SQLITE_ROW)
+			code = take(search, statement);
+		code = code == SQLITE_DONE ? sqlite3_reset(statement) : code;
+	}
 	sqlite3_finalize(statement);
-	return code == SQLITE_DONE ? SQLITE_OK : code;
+	return code;
+}
+
+static int each_row(const struct search *search, const char *sql, row_taker *take)
+{
+	return each_row_in(search, sql, nullptr, take);
 }
 
 static int take_row(const struct search *search, sqlite3_stmt *row)
 {
 	int code = SQLITE_OK;
+	bool has_mention = false;
 	for (int i = ROW_REST, count = sqlite3_column_count(row); i < count; i++) {
 		if (sqlite3_column_bytes(row, i) < FILE_HASH_DIGITS)
 			continue;
 		struct slice text = column_bytes(row, i);
 		struct file_mention mention;
-		for (mention.end = NULL; code == SQLITE_OK && file_mention_next(text, &mention);)
+		for (mention.end = NULL; code == SQLITE_OK && file_mention_next(text, &mention); has_mention = true)
 			code = report_mention(search, row, text, &mention);
+	}
+	if (has_mention) {
+		int64_t id = sqlite3_column_int64(row, ROW_ID);
+		row_ranges_add(search->found, (struct row_range){.first = id, .last = id});
 	}
 	return code;
 }
 
 static int take_table(const struct search *search, sqlite3_stmt *row)
 {
+	struct row_ranges selected = {}, found = {};
 	struct search of_table = *search;
-	of_table.table = (const char *)sqlite3_column_text(row, 0);
-	const char *columns = (const char *)sqlite3_column_text(row, 2);
-	struct searched_table table = {of_table.table,
-	                               column_number(row, 1) != 0 ? "instance, NULL, 0" : "NULL, NULL, 0", ""};
+	of_table.table = (const char *)sqlite3_column_text(row, TABLE_NAME);
+	of_table.found = &found;
+	const char *columns = (const char *)sqlite3_column_text(row, TABLE_COLUMNS);
+	struct searched_table table = {
+		of_table.table, column_number(row, TABLE_HAS_INSTANCE) != 0 ? "instance, NULL, 0" : "NULL, NULL, 0",
+		""};
 	if (columns == nullptr)
 		return SQLITE_OK;
 	for (size_t i = 0; i < sizeof special_tables / sizeof *special_tables; i++)
 		table = strcmp(special_tables[i].name, table.name) == 0 ? special_tables[i] : table;
 	if (search->has_retry_programs && strcmp(table.name, "process") == 0)
 		table.condition = definitions_with_retries_sql;
-	char *sql = sqlite3_mprintf("SELECT %s, %s FROM \"%w\" %s", table.first_columns,
-	                            strcmp(table.name, "kv") == 0 ? "value" : columns, table.name, table.condition);
-	int code = sql != NULL ? each_row(&of_table, sql, take_row) : SQLITE_NOMEM;
+	const struct table_state state = {sqlite3_db_filename(search->database, "main"), table.name,
+	                                  column_number(row, TABLE_SCHEMA_VERSION),
+	                                  column_number(row, TABLE_APPLIED_INDEX)};
+	/* A row can begin to meet a condition without being written. */
+	bool is_tracked = column_number(row, TABLE_HAS_ROWID) != 0 && table.condition[0] == '\0';
+	bool skips = is_tracked && search->request->skips_searched_rows && searched_rows_select(&state, &selected);
+	char *sql = sqlite3_mprintf("SELECT %s, %s, %s FROM \"%w\" %s", is_tracked ? "rowid" : "0", table.first_columns,
+	                            strcmp(table.name, "kv") == 0 ? "value" : columns, table.name,
+	                            skips ? "WHERE rowid BETWEEN ?1 AND ?2" : table.condition);
+	int code = sql != NULL ? each_row_in(&of_table, sql, skips ? &selected : nullptr, take_row) : SQLITE_NOMEM;
+	if (code == SQLITE_OK && is_tracked)
+		searched_rows_record(&state, &found);
 	sqlite3_free(sql);
+	mem_free(selected.all);
+	mem_free(found.all);
 	return code;
 }
 

@@ -29,6 +29,8 @@ struct file_search {
 	void (*ended_release)(void *context, uint64_t instance);
 	void *context;
 	void (*released)(void *context, struct slice hash); /* for each mention that no longer counts; may be NULL */
+	/* See searched_rows.h. The result is the same, but a search that decides what to delete does not rely on that. */
+	bool skips_searched_rows;
 };
 
 /* Reads the catalog or backup at `path` on a connection of its own; any thread may call it. */

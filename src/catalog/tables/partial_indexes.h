@@ -1,4 +1,4 @@
-/* The conditions of the partial indexes in schema13/start_rules.h. A query must repeat a condition to use its index. */
+/* The conditions of the partial indexes of migration 13. A query must repeat a condition to use its index. */
 #ifndef CLUSTERD_CATALOG_PARTIAL_INDEXES_H
 #define CLUSTERD_CATALOG_PARTIAL_INDEXES_H
 
@@ -6,5 +6,7 @@
 /* The text is EVENT_WAIT_PREFIX of records/events.h. */
 #define SQL_IS_EVENT(column) "substr(" column ", 1, 15) = 'clusterd:event:'"
 #define SQL_IS_EVENT_WAIT "kind = 'signal' AND state = 'running' AND " SQL_IS_EVENT("process")
+/* A mention of a stored file is longer than its hash. These are all the texts of instance_label. */
+#define SQL_LABEL_HAS_ROOM_FOR_HASH "length(CAST(name || value AS BLOB)) > 64"
 
 #endif

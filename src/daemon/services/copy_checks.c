@@ -100,7 +100,8 @@ static enum item_check check_item(struct check *check, struct slice item, char f
 static void check_files(struct check *check)
 {
 	struct file_inventory *files = mem_zero(sizeof *files);
-	const struct file_search search = file_inventory_begin(files, wall_ms());
+	struct file_search search = file_inventory_begin(files, wall_ms());
+	search.skips_searched_rows = true;
 	check->knows_files = catalog_file_references(check->catalog_path, &search, &(struct error){0}) == 0;
 	file_inventory_end(files);
 	int directory = open(check->file_directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);

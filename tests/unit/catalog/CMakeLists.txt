@@ -18,6 +18,7 @@ target_compile_definitions(test_public_views PRIVATE SOURCE_ROOT="${CMAKE_SOURCE
 clusterd_unit_test(wal_writes catalog_fixture)
 clusterd_unit_test(catalog_keys catalog_fixture)
 clusterd_unit_test(large_rows catalog_fixture)
+clusterd_unit_test(searched_rows catalog_fixture)
 clusterd_unit_test(key_buffer catalog_fixture)
 clusterd_unit_test(idempotency catalog_fixture)
 clusterd_unit_test(wal_lock catalog_fixture)

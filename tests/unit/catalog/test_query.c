@@ -136,6 +136,7 @@ static void only_one_reading_statement_is_accepted(void **state)
 		"PRAGMA temp_store_directory = '/'",
 		"PRAGMA incremental_vacuum",
 		"PRAGMA user_version = 5",
+		"PRAGMA schema_version = 5",
 		"PRAGMA optimize",
 		"EXPLAIN DELETE FROM meta",
 		"WITH a AS (SELECT 1) INSERT INTO meta SELECT 'a', 1 FROM a",
