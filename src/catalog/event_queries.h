@@ -9,7 +9,7 @@
 /* The values of pi_history.kind, which the reference of the catalog describes. */
 #define EVENT_KINDS \
 	"start", "delayed", "queued", "begin", "call", "job", "return", "idle", "signal", "paused", "resumed", "retried", \
-	"debounced", "replaced", "key_released", "labeled", "forked", "deadline_exceeded", "moved", "reused", \
+	"debounced", "rejected", "replaced", "key_released", "labeled", "forked", "deadline_exceeded", "moved", "reused", \
 	"replied", "refused", "unanswered", "redelivered", "reply_warning", "queue_warning", "step_warning", \
 	"attempt_failed", "attempt_lost", "call_failed", "call_cancelled", "cancelling", "child", \
 	"published", "restarted", "cancel_raised", "blocked", "journal_warning", "signal_warning", "child_warning", \

@@ -108,6 +108,7 @@
 	HASHED("account", "unix_user", "The uids to which personal tokens are bound") \
 	HASHED("step_policy", "job", "Internal: the partitions and defaults of the unfinished steps of people") \
 	HASHED("event_listener", "instance, name, key", "Events that unfinished or failed instances keep") \
+	HASHED("displaced_start", "instance, seq", "Arguments of starts that were debounced or skipped") \
 	HASHED("event_subscriber", "process", "Programs that have declared workflows with events") \
 	OTHER("active_ingress", "The job of the ingress, while it is active") \
 	OTHER("applied_revision", "Outcomes of the revisions of applied projects") \

@@ -66,7 +66,8 @@ static void read_exception(struct exchange *exchange, const struct parameter_val
 {
 	struct code_error error = code_error_cut((struct code_error){
 		members[RESULT_ERROR].text, members[RESULT_TYPE].text, members[RESULT_TRACEBACK].text,
-		members[RESULT_DETAILS].text, members[RESULT_CAUSED_BY].text, members[RESULT_RETRY_AFTER].text});
+		members[RESULT_DETAILS].text, members[RESULT_CAUSED_BY].text, members[RESULT_RETRY_AFTER].text,
+		code_error_is_rejection(members[RESULT_METADATA].text)});
 	struct buffer text = BUFFER_EMPTY;
 	struct json_writer json = {.out = &text};
 	code_error_print(error, &text);

@@ -21,9 +21,10 @@ worker.workflow("Handled", async (ctx) => {
 const turn = async (ctx, { tenant, n }) => ctx.send(tenant, "turn", await step(ctx, "turn", n));
 const serial = worker.workflow("Serial", turn, { limitBy: "tenant", concurrency: 1, rate: "100/s" });
 const echo = async (ctx, { n }) => n;
+const waitIfFirst = async (ctx, { n }) => (n === 1 ? ctx.signal("never") : n);
 const merging = [
   worker.workflow("Skipping", echo, { limitBy: "tenant", whenBusy: "skip" }),
-  worker.workflow("Replacing", echo, { limitBy: "tenant", whenBusy: "replace" }),
+  worker.workflow("Replacing", waitIfFirst, { limitBy: "tenant", whenBusy: "replace" }),
   worker.workflow("Debouncing", echo, { limitBy: "tenant", debounceMs: 20 }),
 ];
 
@@ -37,6 +38,26 @@ worker.workflow("Flowing", async (ctx) => {
   }
   const keyed = [1, 2].map((n) => ctx.start("Chain", { n }, { key: `limited-${tenant}`, debounceMs: 20 }));
   return [...outcomes, await Promise.all(keyed)];
+});
+
+const validate = (value) => (value.count.n < 0 ? { issues: [{ message: "negative" }] } : { value });
+const counted = {
+  limitBy: "tenant",
+  schema: { "~standard": { version: 1, vendor: "test", validate } },
+};
+const counting = async (ctx, { count }) => count.n;
+worker.workflow("CountQuietly", counting, { ...counted, debounceMs: 20 });
+worker.workflow("CountAnew", counting, { ...counted, whenBusy: "replace" });
+
+worker.workflow("Rejecting", async (ctx) => {
+  const outcomes = [];
+  for (const name of ["CountQuietly", "CountAnew"]) {
+    const ends = await Promise.allSettled(
+      [1, -1, -2].map((n) => ctx.start(name, { tenant: ctx.instance, count: { n } })),
+    );
+    outcomes.push(ends.map((end) => end.value ?? end.reason.reason));
+  }
+  return outcomes;
 });
 
 const ship = async (ctx, { event, key, value }) => {

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import dataclasses
 import datetime
 from typing import Any
 
@@ -48,13 +49,41 @@ async def skipping(ctx: Context, tenant: int, n: int) -> int:
 
 
 @worker.workflow(limit_by="tenant", when_busy="replace")
-async def replacing(ctx: Context, tenant: int, n: int) -> int:
-    return n
+async def replacing(ctx: Context, tenant: int, n: int) -> Any:
+    return await ctx.signal("never") if n == 1 else n
 
 
 @worker.workflow(limit_by="tenant", debounce=0.02)
 async def debouncing(ctx: Context, tenant: int, n: int) -> int:
     return n
+
+
+@dataclasses.dataclass
+class Count:
+    n: int
+
+    def __post_init__(self) -> None:
+        if self.n < 0:
+            raise ValueError("negative")
+
+
+async def counting(ctx: Context, tenant: int, count: Count) -> int:
+    return count.n
+
+
+worker.workflow("CountQuietly", limit_by="tenant", debounce=0.02)(counting)
+worker.workflow("CountAnew", limit_by="tenant", when_busy="replace")(counting)
+
+
+@worker.workflow
+async def rejecting(ctx: Context) -> Any:
+    """The starts that a validator rejects do not displace the valid one before them."""
+    outcomes = []
+    for name in "CountQuietly", "CountAnew":
+        starts = [ctx.start(name, {"tenant": ctx.instance, "count": {"n": n}}) for n in (1, -1, -2)]
+        ends = await asyncio.gather(*starts, return_exceptions=True)
+        outcomes.append([end.reason if isinstance(end, clusterd.StepError) else end for end in ends])
+    return outcomes
 
 
 @worker.workflow

@@ -33,6 +33,7 @@ SCENARIOS = {
     "Cancelled": ({}, "cancelled"),
     "Handled": ({}, ["Doomed", "DoomedTask"]),
     "Flowing": ({}, [[0, 2, 1], [1, 1], ["cancelled", 2], [2, 2], [1, 1]]),
+    "Rejecting": ({}, [[1, 1, 1], [1, "error", "error"]]),
     "Announced": ({}, [1, 2, [2030, 2030], ["order.paid", 2030]]),
     "Batched": ({}, [[[2030, 2031], [2032, 2033], [2034], []], [2035]]),
     "Looping": ({}, [[1, 0, 0, 0], [0, 1, 2, 3]]),

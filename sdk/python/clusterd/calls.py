@@ -270,7 +270,7 @@ def failure_of_arguments(error: Exception, call: Call) -> Result:
     if isinstance(error, UnreadableValueError):  # The cluster counts no retry for this type.
         return {**failure(str(error)), "type": type(error).__name__}
     call.log.raised = error
-    return {**failure_of(error), "retry": False}
+    return {**failure_of(error), "retry": False, "metadata": {"rejected": True}}
 
 
 class _Resumption:

@@ -358,7 +358,7 @@ class Execution:
         except Exception as error:
             if self._recorded or self.refuses_losses:
                 raise Blocked("error", f"cannot convert the recorded arguments: {error}") from error
-            self.fail(error)
+            self.fail(error, rejects=True)
             return
         context = contextvars.Context()
         context.run(decimal.setcontext, InitialDecimals())
@@ -395,12 +395,14 @@ class Execution:
         except (TypeError, ValueError, RecursionError) as error:
             raise TypeError(f"the result of {name} cannot be stored: {error}") from None
 
-    def fail(self, error: BaseException) -> None:
+    def fail(self, error: BaseException, rejects: bool = False) -> None:
+        """`rejects` tells the cluster that the arguments are invalid, so that they displace no other start."""
         if self.ended:
             return
         # Failing cancels what is open anyway, and a retry can undo that.
         self.commands = [each for each in self.commands if each.op != "cancel" or each.seq <= self.settled]
-        self.end("fail", closing.failure_members(self, error))
+        verdict = {"rejected": True} if rejects and not self.is_cluster_old else {}
+        self.end("fail", {**closing.failure_members(self, error), **verdict})
 
     def _finish(self, op: str, members: Mapping[str, Any], text: bytes = b"") -> None:
         """Like `end`, but first settles what the function has begun."""

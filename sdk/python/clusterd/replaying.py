@@ -31,10 +31,10 @@ class LocalExecution(Execution):
         self.result = result
         return super()._encode_result(result)
 
-    def fail(self, error: BaseException) -> None:
+    def fail(self, error: BaseException, rejects: bool = False) -> None:
         if not self.ended:
             self.error = error
-        super().fail(error)
+        super().fail(error, rejects)
 
     def note_request(self, writes: bool) -> None:
         """Every write is refused, also one that an ordinary replay would repeat."""

@@ -94,6 +94,8 @@ export interface Failed extends Description {
   /** Set if an uncaught error has ended the attempt, whose function may go on. */
   isUncaught?: boolean;
   retryAfterMs?: number;
+  /** Set if the schema has rejected the arguments. */
+  isRejected?: boolean;
   /** These two are for the middleware. */
   thrown?: unknown;
   isReported?: boolean;
@@ -105,6 +107,9 @@ export type Result = string | Failed;
 export function failed(message: string, retry: boolean, type = ""): Failed {
   return { type, message: sendableText(message, 4000), traceback: "", retry };
 }
+
+/** The calls whose schema has rejected their arguments, whatever a middleware makes of the error. */
+export const rejectedCalls = new WeakSet<Call>();
 
 function failureOf(thrown: unknown): Failed {
   const retryAfterMs = thrown instanceof RetryableError ? thrown.after : undefined;
@@ -130,6 +135,7 @@ export function resultMembers(result: Result): string {
     retry,
     timed_out: timedOut,
     retry_after_ms: result.retryAfterMs,
+    metadata: result.isRejected ? { rejected: true } : undefined,
   };
   return JSON.stringify(members).slice(1, -1) + extras;
 }
@@ -398,7 +404,7 @@ export class Attempt implements Call {
       return this.#encode(await output, work);
     } catch (error) {
       this.#ended = true;
-      return failureOf(error);
+      return { ...failureOf(error), isRejected: rejectedCalls.has(this) };
     } finally {
       if (this.#temporary)
         await this.#temporary.then((path) => rm(path, { recursive: true, force: true })).catch(() => {});

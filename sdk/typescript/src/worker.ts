@@ -1,6 +1,6 @@
 // The worker: JavaScript functions that serve processes, steps and workflows.
 import { isDeepStrictEqual } from "node:util";
-import { Slots, type Call, type Handler } from "./calls.js";
+import { rejectedCalls, Slots, type Call, type Handler } from "./calls.js";
 import { Client } from "./client.js";
 import { check, type Mismatch } from "./code/check.js";
 import { checks } from "./code/checks.js";
@@ -130,8 +130,14 @@ function declaredSettings(settings: StepSettings): object {
 /** Nothing records what a step's schema fills in, so a default that varies would differ between attempts. */
 async function validateForStep(schema: Schema, args: unknown, call: Call): Promise<unknown> {
   const given = checks.enabled ? outline(args) : undefined;
-  const result = await schema["~standard"].validate(args);
-  if (result.issues) throw new NonRetryableError(describeIssues("arguments", result.issues));
+  let result;
+  try {
+    result = await schema["~standard"].validate(args);
+    if (result.issues) throw new NonRetryableError(describeIssues("arguments", result.issues));
+  } catch (error) {
+    rejectedCalls.add(call);
+    throw error;
+  }
   const renamed = renamedArgument(schema, given ?? args, result.value);
   if (renamed) call.log(`warning: ${renamed}`);
   const filled = checks.enabled ? findFilled(given, result.value) : [];

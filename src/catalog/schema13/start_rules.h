@@ -1,5 +1,5 @@
 /* Part of migration 13: the indexes that find the recent starts of a declared queue and the open waits for an event, the
- * tables of tables/event_waits.h, and the size of a batch of signals. */
+ * tables of tables/event_waits.h and tables/displaced_starts.h, and the size of a batch of signals. */
 #ifndef CLUSTERD_CATALOG_SCHEMA13_START_RULES_H
 #define CLUSTERD_CATALOG_SCHEMA13_START_RULES_H
 
@@ -17,6 +17,10 @@
 	"CREATE TABLE event_subscriber (" \
 	"  process TEXT PRIMARY KEY, program TEXT NOT NULL, program_run TEXT NOT NULL, dropped INTEGER NOT NULL" \
 	") STRICT, WITHOUT ROWID;" \
+	"CREATE TABLE displaced_start (" \
+	"  instance INTEGER NOT NULL, seq INTEGER NOT NULL, version INTEGER NOT NULL, args TEXT NOT NULL," \
+	"  types TEXT NOT NULL, PRIMARY KEY (instance, seq)" \
+	") STRICT;" \
 	"ALTER TABLE pi_call ADD COLUMN batch_max INTEGER;"
 /* clang-format on */
 

@@ -30,9 +30,10 @@ int catalog_queue_last(struct catalog *catalog, struct slice queue, uint64_t *re
 	return STATEMENT_NUMBER(catalog, STATEMENT_QUEUE_LAST, ret_id, sql_name(queue));
 }
 
-int catalog_queue_older(struct catalog *catalog, struct slice queue, uint64_t id, uint64_t *ret_id)
+int catalog_queue_older(struct catalog *catalog, struct slice queue, uint64_t id, uint64_t below, uint64_t *ret_id)
 {
-	return STATEMENT_NUMBER(catalog, STATEMENT_QUEUE_OLDER, ret_id, sql_name(queue), sql_number(id));
+	return STATEMENT_NUMBER(catalog, STATEMENT_QUEUE_OLDER, ret_id, sql_name(queue), sql_number(id),
+	                        sql_number(below));
 }
 
 int catalog_queue_ancestor(struct catalog *catalog, struct slice queue, uint64_t id, uint64_t *ret_id)

@@ -10,8 +10,8 @@ int catalog_queue_position(struct catalog *catalog, uint64_t instance, uint64_t 
 int catalog_queue_count(struct catalog *catalog, struct slice queue, uint64_t below, uint64_t *ret_count);
 int catalog_queue_next(struct catalog *catalog, struct slice queue, uint64_t from, uint64_t below, uint64_t *ret_id);
 int catalog_queue_last(struct catalog *catalog, struct slice queue, uint64_t *ret_id);
-/* Finds the newest instance of the queue that is older than `id`. */
-int catalog_queue_older(struct catalog *catalog, struct slice queue, uint64_t id, uint64_t *ret_id);
+/* Finds the last instance of the queue before the position `below` that is older than `id`. */
+int catalog_queue_older(struct catalog *catalog, struct slice queue, uint64_t id, uint64_t below, uint64_t *ret_id);
 /* Finds an instance of the queue among `id` and the instances that await it, directly or through others. */
 int catalog_queue_ancestor(struct catalog *catalog, struct slice queue, uint64_t id, uint64_t *ret_id);
 /* Gives the time of the first start after `after` if there are at least `count` such starts, and otherwise 0. */

@@ -73,13 +73,19 @@
 	X(STATEMENT_QUEUE_NEXT, "SELECT instance FROM queue_entry WHERE queue = ?1 AND position >= ?2 AND position < ?3" \
 	  " ORDER BY position LIMIT 1") \
 	X(STATEMENT_QUEUE_LAST, "SELECT instance FROM queue_entry WHERE queue = ?1 ORDER BY position DESC LIMIT 1") \
-	X(STATEMENT_QUEUE_OLDER, "SELECT max(instance) FROM queue_entry INDEXED BY queue_entry_order" \
-	  " WHERE queue = ?1 AND instance < ?2") \
+	X(STATEMENT_QUEUE_OLDER, "SELECT instance FROM queue_entry INDEXED BY queue_entry_order" \
+	  " WHERE queue = ?1 AND instance < ?2 AND position < ?3 ORDER BY position DESC LIMIT 1") \
 	X(STATEMENT_QUEUE_ANCESTOR, "WITH RECURSIVE up(id) AS (SELECT ?2 UNION" \
 	  " SELECT parent FROM up CROSS JOIN instance_parent ON instance = id WHERE NOT detached)" \
 	  " SELECT max(id) FROM up CROSS JOIN queue_entry NOT INDEXED ON instance = id WHERE queue = ?1") \
 	X(STATEMENT_QUEUE_RATE, "SELECT iif(sum(starts) >= ?4, min(time_ms), 0) FROM rate_value_window" \
 	  " INDEXED BY rate_value_window_queue WHERE process = ?1 AND " SQL_IS_RATE_OF_QUEUE " AND value = ?2 AND time_ms > ?3") \
+	X(STATEMENT_DISPLACED_PUT, "INSERT INTO displaced_start VALUES (?1, coalesce(iif(?2," \
+	  " (SELECT max(seq) + 1 FROM displaced_start WHERE instance = ?1)," \
+	  " (SELECT min(seq) - 1 FROM displaced_start WHERE instance = ?1)), 0), ?3, ?4, ?5)") \
+	X(STATEMENT_DISPLACED_LAST, "SELECT seq, version, args, types FROM displaced_start WHERE instance = ?1" \
+	  " ORDER BY seq DESC LIMIT 1") \
+	X(STATEMENT_DISPLACED_DELETE, "DELETE FROM displaced_start WHERE instance = ?1 AND seq >= ?2") \
 	X(STATEMENT_EVENT_WAITS, "SELECT c.instance FROM (SELECT instance FROM pi_call INDEXED BY pi_call_event" \
 	  " WHERE process = ?1 AND args = ?2 AND " SQL_IS_EVENT_WAIT ") AS c CROSS JOIN pi_instance AS i ON i.id = c.instance" \
 	  " WHERE substr(i.process, 1, instr(i.process, '~')) = ?3 ORDER BY c.instance LIMIT ?4") \

@@ -146,6 +146,7 @@ struct running {
 	bool has_no_keys;        /* it certainly has no row in step_result */
 	bool has_no_signals;     /* it certainly has no row in signal */
 	bool has_no_types;       /* it certainly has no row in value_types */
+	bool has_no_displaced;   /* it certainly has no row in displaced_start */
 	struct text *reuse;      /* see reuse_options_of */
 	struct text *queue;      /* NULL: none */
 	struct text *started_by; /* the name of a token; NULL: unknown */

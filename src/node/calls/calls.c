@@ -301,13 +301,15 @@ static void hand_out(struct node *node, const struct assignment *assignment)
 		.timeout_ms = (uint64_t)demand.timeout,
 		.heartbeat_ms = (uint64_t)process->settings.heartbeat,
 		.definition = process,
-		.args = is_trial ? trial_input(node, assignment->call)
-		        : assignment->queue_runs ? activation_input_queuing_runs(call) : code_call_input(call),
+		.args = is_trial                                             ? trial_input(node, assignment->call)
+	                : assignment->queue_runs || code_call_is_probe(call) ? activation_input_queuing_runs(call)
+	                                                                     : code_call_input(call),
 		.words = is_trial ? WORDS_NORMAL : running_word_form(call->owner),
 		.traceparent = is_trial ? SLICE("") : running_traceparent(node->machine, call->owner),
 		.started_ms = is_trial ? 0 : call->owner->started_ms,
 		.urgent = !is_trial && call_is_of_notice(call),
-		.keep_failed = process->settings.exec_count != 0 && !is_trial && running_keeps_failed(node->machine, call->owner),
+		.keep_failed = process->settings.exec_count != 0 && !is_trial &&
+	                       running_keeps_failed(node->machine, call->owner),
 	};
 	struct buffer types = BUFFER_EMPTY;
 	if (!is_trial && !ref_is_activation(call->ref) && spot->place != 0) {

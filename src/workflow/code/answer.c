@@ -28,7 +28,7 @@ enum {
 	DETAILS, CAUSED_BY, CLEANUP, INSTANCE_KEY, WORKFLOW, REDELIVER, TRACEPARENT, REQUEST,
 	INTERRUPTIBLE, CONCURRENCY, RATE, LIMIT_BY, LABELS, DEADLINE, DRAWS, NAMES, JITTER, RETRY_AFTER,
 	VALUE_TYPE, KEPT, DROPPED, ACCEPTS, FAILURES, HANDLERS, UNREAD, CAUGHT, TYPES, ARGS_TYPES, OPTIONS,
-	BATCH_MAX, MISFIT, MEMBERS
+	BATCH_MAX, MISFIT, REJECTED, MEMBERS
 };
 
 static const char *const member_names[MEMBERS + 1] = {
@@ -38,7 +38,7 @@ static const char *const member_names[MEMBERS + 1] = {
 	"instance_key", "workflow", "redeliver", "traceparent", "request",
 	"interruptible", "concurrency", "rate", "limit_by", "labels", "deadline_ms", "draws", "names",
 	"jitter", "retry_after_ms", "value_type", "kept", "dropped", "accepts", "failures", "handlers", "unread",
-	"caught", "types", "args_types", "options", "batch_max", "misfit", NULL,
+	"caught", "types", "args_types", "options", "batch_max", "misfit", "rejected", NULL,
 };
 
 #define HAS(member) (UINT64_C(1) << (member))
@@ -75,7 +75,7 @@ static const struct {
 	[CODE_CLOSE] = {HAS(NAME), 0, 0},
 	[CODE_RETURN] = {0, 0, HAS(VALUE)},
 	[CODE_FAIL] = {HAS(ERROR), 0, EXCEPTION | HAS(SETTLED) | HAS(COMPENSATED) | HAS(FAILURES) | HAS(HANDLERS) |
-	               HAS(UNREAD) | HAS(CAUGHT)},
+	               HAS(UNREAD) | HAS(CAUGHT) | HAS(REJECTED)},
 	[CODE_CANCELLED] = {0, 0, 0},
 	[CODE_RESTART] = {0, 0, HAS(ARGS)},
 };
@@ -114,6 +114,8 @@ void code_error_write(struct code_error error, struct json_writer *json)
 		json_write_slice(json, "traceback", error.traceback);
 	if (member_given(error.retry_after))
 		json_write_raw(json, "retry_after_ms", error.retry_after);
+	if (error.rejected)
+		json_write_bool(json, "rejected", true);
 	code_error_write_details(error, json);
 	json_end_object(json);
 }
@@ -132,6 +134,11 @@ void code_error_read_details(struct slice metadata, struct code_error *error)
 		return;
 	json_member(metadata, SLICE("details"), &error->details);
 	json_member(metadata, SLICE("caused_by"), &error->caused_by);
+}
+
+bool code_error_is_rejection(struct slice metadata)
+{
+	return metadata.size != 0 && json_check(metadata, NULL) == 0 && json_get_bool(metadata, "rejected");
 }
 
 msec code_error_retry_after(struct slice metadata)
@@ -245,7 +252,7 @@ static int read_flags(const struct slice *values, struct code_command *command, 
 	int code = 0;
 	for (size_t i = 0; i < sizeof members / sizeof members[0] && code == 0; i++)
 		code = member_flag(member_names[members[i]], values[members[i]], flags[i], error);
-	return code;
+	return code != 0 ? code : member_flag("rejected", values[REJECTED], &command->error.rejected, error);
 }
 
 static int read_texts(struct arena *arena, const struct slice *values, struct code_command *command,

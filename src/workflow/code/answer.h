@@ -57,6 +57,7 @@ struct code_error {
 	struct slice details;     /* JSON; the members above are plain text */
 	struct slice caused_by;   /* JSON */
 	struct slice retry_after; /* JSON: the milliseconds until the next attempt */
+	bool rejected;            /* The validators of the function or step have rejected its arguments. */
 };
 
 struct code_command {
@@ -136,6 +137,8 @@ void code_error_write(struct code_error error, struct json_writer *json);
 /* These two handle only the members `details` and `caused_by` of such an object. `metadata` may be any text. */
 void code_error_write_details(struct code_error error, struct json_writer *json);
 void code_error_read_details(struct slice metadata, struct code_error *error);
+/* Whether such an object has `rejected`. `metadata` may be any text. */
+bool code_error_is_rejection(struct slice metadata);
 /* The delay that such an object asks for, or -1. `metadata` may be any text. */
 msec code_error_retry_after(struct slice metadata);
 

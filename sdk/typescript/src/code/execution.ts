@@ -100,6 +100,7 @@ export class Execution {
   #settled = 0;
   #endedBy = "";
   #strayed?: Error;
+  #rejected?: true; // Stays set if the schema rejects the arguments, whatever a middleware makes of the error.
 
   constructor(
     readonly workflow: string,
@@ -306,7 +307,9 @@ export class Execution {
       const ctx = (this.ctx = new Context(this));
       const { body, schema, middleware } = this.code;
       const checked = async () => {
+        this.#rejected = true;
         const valid = await this.validate(schema!, args, "arguments", "start");
+        this.#rejected = undefined;
         // No run starts before a new verdict is recorded, and a late start is slow, so the whole body waits. A replay
         // does not wait, so nothing else of the function may be able to issue an operation meanwhile.
         if (this.#hasNewDefaults && this.mayHoldBody && middleware.every(leavesBodyAlone))
@@ -508,7 +511,7 @@ export class Execution {
     this.#end(
       JSON.stringify({
         ...command,
-        ...(this.origin.isOld ? { compensated: retry.compensated } : { ...retry, caught }),
+        ...(this.origin.isOld ? { compensated: retry.compensated } : { ...retry, caught, rejected: this.#rejected }),
       }),
       `throws ${type}: ${error}`,
       { state: "failed", error },

@@ -147,10 +147,11 @@ int code_continue(struct machine *machine, struct running *running)
 	return continue_function(machine, running, false);
 }
 
-int code_begin(struct machine *machine, struct running *running)
+int code_begin_after(struct machine *machine, struct running *running, uint64_t activations)
 {
 	struct code_state *state = code_create(running);
 	running->step = 1;
+	state->is.activations = activations;
 	state->is.first_ref = state->is.next_ref = 1;
 	state->is.start_seq = FIRST_START_SEQ;
 	state->is.start_ms = (uint64_t)machine->now;
@@ -191,7 +192,7 @@ int code_cancel(struct machine *machine, struct running *running, struct error *
 	if (state->is.cancel != CANCEL_NONE)
 		return 0;
 	/* It has nothing to clean up, and its first activation would run a step before the cancellation is raised. */
-	if (state->is.held || running->workflow->step != NULL)
+	if (state->is.held || code_is_probed(running) || running->workflow->step != NULL)
 		return code_catalog_error(machine, end_cancelled(machine, running), error);
 	state->is.cancel = CANCEL_PENDING;
 	code_dirty(machine, state);
@@ -204,14 +205,6 @@ int code_cancel(struct machine *machine, struct running *running, struct error *
 	effect_add(machine, EFFECT_PAUSE_CHANGED, running->id); /* The cleanup of its parent has to wait. */
 	code = code_catalog_error(machine, code != 0 ? code : code_continue(machine, running), error);
 	return code != 0 ? code : code_drop_signal(machine, state, error);
-}
-
-const struct call *code_first_activation(const struct running *running)
-{
-	const struct code_state *state = running->code;
-	if (state == NULL || state->activation == NULL || state->is.activations > 1 || state->is.next_ref != 1)
-		return NULL;
-	return state->activation->attempt == 0 ? state->activation : NULL;
 }
 
 int code_cancel_unseen(struct machine *machine, struct running *running)
@@ -640,8 +633,8 @@ static void advance(struct code_state *state, bool more)
 }
 
 /* The activation stays open meanwhile, so that no command causes another one. */
-static int apply_answer(struct machine *machine, struct code_state *state, const struct code_answer *answer,
-                        struct slice metadata, struct error *error)
+int code_apply_answer(struct machine *machine, struct code_state *state, const struct code_answer *answer,
+                      struct slice metadata, struct error *error)
 {
 	struct running *running = state->owner;
 	uint64_t answered = state->is.answered;
@@ -688,7 +681,10 @@ int code_take_answer(struct machine *machine, struct call *activation, const Log
 			state->maybe_begun_below = state->is.next_ref + answer.count;
 		for (uint32_t i = 0; i < answer.count; i++)
 			command_add_prefix(&arena, activation->owner, &answer.commands[i]);
-		code = apply_answer(machine, state, &answer, to_slice(returned->metadata), error);
+		struct slice metadata = to_slice(returned->metadata);
+		code = state->owner->step == 1
+		               ? code_apply_first_answer(machine, state->owner, &answer, metadata, error)
+		               : code_apply_answer(machine, state, &answer, metadata, error);
 		arena_finish(&arena);
 		return code;
 	}

@@ -23,8 +23,12 @@ int code_load(struct machine *machine, struct running *running, struct error *er
 int code_flush(struct machine *machine);
 void code_release(struct running *running);
 
-/* code_activations.c */
+/* code_first.c */
 int code_begin(struct machine *machine, struct running *running);
+/* Asks a worker whether the function accepts its arguments. If so, flow_accepted gets an instance that has not begun. */
+int code_probe(struct machine *machine, struct running *running);
+
+/* code_activations.c */
 /* Sends an activation if one is due. Call it after outcomes have been recorded. */
 int code_continue(struct machine *machine, struct running *running);
 int code_take_answer(struct machine *machine, struct call *activation, const Log__Returned *returned,
@@ -37,6 +41,12 @@ void code_unpaused(struct machine *machine, struct running *running);
 /* For a run in backoff whose worker has not reported the end of its attempt. */
 int code_attempt_lost(struct machine *machine, struct call *run);
 void code_note_unreadable(struct machine *machine, const struct call *call, bool is_unreadable); /* after an attempt */
+
+/* code_task.c */
+/* Takes the verdict on the arguments from the end of a running attempt. If the task has got earlier arguments in place of
+ * rejected ones, this sets `ret_again`, and the caller must record the failure and then call task_call_again. */
+int task_take_verdict(struct machine *machine, struct call *call, Log__Returned *returned, bool *ret_again);
+int task_call_again(struct machine *machine, struct call *call);
 
 /* code_operations.c */
 /* Restores the name of an open call, and the definition of a run. */

@@ -9,6 +9,7 @@
  *
  *   code_state.c        that state, between memory and the catalog
  *   code_activations.c  sending activations and applying their answers
+ *   code_first.c        the first activation, and the verdict on the arguments
  *   code_operations.c   runs, calls, sleeps and signal waits
  *   code_messages.c     the order of signals, timers and the cancellation
  *   code_batches.c      waits that take several signals
@@ -114,6 +115,15 @@ int activation_offer(struct machine *machine, struct call *activation);
 int activation_close(struct machine *machine, struct code_state *state);
 msec delay_after(uint64_t failures); /* of an attempt that got nowhere, after this many before it */
 int code_fail(struct machine *machine, struct running *running, const struct code_command *command);
+/* Begins a function whose first activation has the number after `activations`. */
+int code_begin_after(struct machine *machine, struct running *running, uint64_t activations);
+int code_apply_answer(struct machine *machine, struct code_state *state, const struct code_answer *answer,
+                      struct slice metadata, struct error *error);
+
+/* code_first.c */
+bool code_is_probed(const struct running *running);
+int code_apply_first_answer(struct machine *machine, struct running *running, const struct code_answer *answer,
+                            struct slice metadata, struct error *error);
 
 /* code_retry.c */
 /* If a cancellation is pending behind a signal at which the function is blocked, drops that signal and continues. */

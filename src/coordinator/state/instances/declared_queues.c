@@ -4,7 +4,7 @@
  *
  *   below WAITING   The instance has a turn. The position is its id.
  *   below DELAYED   It waits. The position orders it by its priority, and then by its arrival.
- *   the rest        It is delayed, and will then wait like a new arrival.
+ *   the rest        It is delayed or probed (flow_control.c), and will then wait like a new arrival.
  *
  * While the rate withholds a turn, the first waiting instance has a timer for the time at which that ends. */
 #include "coordinator/state/instances/declared_queues.h"
@@ -84,6 +84,14 @@ uint64_t call_tenant(const struct machine *machine, const struct call *call)
 int declared_queue_announce(struct machine *machine, const struct running *running)
 {
 	return catalog_queue_place(machine->catalog, text_slice(running->queue), running->id, DELAYED + running->id);
+}
+
+int declared_queue_older(struct machine *machine, struct slice queue, uint64_t id, uint64_t *position,
+                         uint64_t *ret_older)
+{
+	int code = catalog_queue_older(machine->catalog, queue, id, *position != 0 ? *position : DELAYED + id,
+	                               ret_older);
+	return code != 0 || *ret_older == 0 ? code : catalog_queue_position(machine->catalog, *ret_older, position);
 }
 
 int declared_queue_join(struct machine *machine, const struct start_rules *rules, const struct running *running)

@@ -14,6 +14,9 @@ const struct start_rules *declared_queue_rules(const struct machine *machine, st
 
 /* Records a delayed instance, so that a later start finds it. */
 int declared_queue_announce(struct machine *machine, const struct running *running);
+/* Finds the instances that are older than `id`, from the end of the queue to its front. `position` is 0 at first. */
+int declared_queue_older(struct machine *machine, struct slice queue, uint64_t id, uint64_t *position,
+                         uint64_t *ret_older);
 int declared_queue_join(struct machine *machine, const struct start_rules *rules, const struct running *running);
 /* Advances the queue when the timer of a queued instance fires. */
 int declared_queue_wake(struct machine *machine, const struct start_rules *rules, const struct running *running);

@@ -13,6 +13,7 @@
 #include "catalog/tables/held.h"
 #include "coordinator/state/functions/code_internal.h"
 #include "coordinator/state/instances/deadlines.h"
+#include "coordinator/state/instances/displaced_starts.h"
 #include "coordinator/state/instances/emitting.h"
 #include "coordinator/state/instances/failure_handlers.h"
 #include "coordinator/state/instances/fork.h"
@@ -273,6 +274,8 @@ int running_finish(struct machine *machine, struct running *running, const char 
 	effect->error = take_error;
 	if (code == 0 && !running->has_no_keys && slice_is(row.state, "completed"))
 		code = release_files_on_completion(machine, running->id);
+	if (code == 0)
+		code = displaced_forget(machine, running);
 	bool leaves_work = false;
 	if (code == 0 && running->queue != NULL)
 		code = find_work(machine, running, &leaves_work);

@@ -1,6 +1,9 @@
 /* Decides whether a start of a workflow with flow control creates an instance. The queue for its value of `limit_by` has
  * all the unfinished instances with that value. The last of them takes the arguments of a debounced start if it has not
- * begun, and otherwise makes the workflow busy. A replacement waits in that queue until the cancelled instances have ended. */
+ * begun, and otherwise makes the workflow busy.
+ *
+ * A replacement cancels nothing until a worker has accepted its arguments, which a probe finds out (code_activations.c). It
+ * then waits in the queue until the cancelled instances have ended. */
 #include "coordinator/state/instances/flow_control.h"
 
 #include "base/json.h"
@@ -10,6 +13,7 @@
 #include "coordinator/state/instances/cleanup.h"
 #include "coordinator/state/instances/control.h"
 #include "coordinator/state/instances/declared_queues.h"
+#include "coordinator/state/instances/displaced_starts.h"
 
 bool flow_keeps_queue(const struct instance_origin *origin, const struct running *holder)
 {
@@ -119,7 +123,7 @@ static int cancel_replaced(struct machine *machine, uint64_t id, uint64_t succes
 	return code;
 }
 
-/* It goes from the newest to the oldest, so that no instance gets a turn only to be cancelled. */
+/* It goes from the end of the queue to its front, so that no instance gets a turn only to be cancelled. */
 static int replace_older(struct machine *machine, uint64_t successor, struct error *error)
 {
 	struct catalog_instance row;
@@ -127,14 +131,47 @@ static int replace_older(struct machine *machine, uint64_t successor, struct err
 	if (code != 0)
 		return code_catalog_error(machine, code, error);
 	struct text *queue = text_create(row.queue);
-	for (uint64_t id = successor; code == 0 && id != 0;) {
-		code = code_catalog_error(machine, catalog_queue_older(machine->catalog, text_slice(queue), id, &id),
-		                          error);
+	for (uint64_t id = successor, position = 0; code == 0 && id != 0;) {
+		code = declared_queue_older(machine, text_slice(queue), successor, &position, &id);
+		code = code_catalog_error(machine, code, error);
 		if (code == 0 && id != 0)
 			code = cancel_replaced(machine, id, successor, error);
 	}
 	text_release(queue);
 	return code;
+}
+
+static bool declares_replace(const struct machine *machine, const struct definition *workflow, const struct text *queue)
+{
+	const struct start_rules *rules = flow_rules(workflow);
+	return rules != NULL && rules->when_busy == WHEN_BUSY_REPLACE && queue != NULL &&
+	       declared_queue_rules(machine, text_slice(queue)) == rules;
+}
+
+int flow_accepted(struct machine *machine, struct running *running)
+{
+	if (declares_replace(machine, running->workflow, running->queue))
+		code_defer(machine, replace_older, running->id);
+	return running_begin_in_turn(machine, running);
+}
+
+int flow_replace(struct machine *machine, struct running *running, bool *ret_replaces)
+{
+	uint64_t older = 0;
+	int code = declares_replace(machine, running->workflow, running->queue)
+	                   ? declared_queue_older(machine, text_slice(running->queue), running->id, &(uint64_t){0},
+	                                          &older)
+	                   : 0;
+	*ret_replaces = older != 0;
+	if (code != 0 || older == 0)
+		return code;
+	running->step = 1; /* Its row counts the first step, and no longer shows a delay. */
+	if ((code = running_flush(machine, running)) != 0 || (code = declared_queue_announce(machine, running)) != 0)
+		return code;
+	running->step = 0;
+	/* A start can name an earlier version that is not a function, and that has no activations. */
+	bool is_function = runs_code(running) && running->workflow->step == NULL;
+	return is_function ? code_probe(machine, running) : flow_accepted(machine, running);
 }
 
 int flow_admit(struct machine *machine, struct instance_origin *origin, struct stand_in *ret_stand_in)
@@ -146,14 +183,14 @@ int flow_admit(struct machine *machine, struct instance_origin *origin, struct s
 	if (code == 0 &&
 	    ret_stand_in->id != 0) /* Its parent must not cancel what is now also the work of this start. */
 		code = catalog_links_disown(machine->catalog, ret_stand_in->id);
-	if (code != 0 || rules == NULL || ret_stand_in->skipped)
+	if (code != 0 || rules == NULL)
 		return code;
+	if (ret_stand_in->skipped)
+		return displaced_remember(machine, last, origin, true);
 	if (ret_stand_in->id != 0)
 		return running_debounce(machine, last, origin, rules->debounce, rules->debounce_max);
 	if (rules->debounce != 0)
 		origin->due_ms = machine->now + rules->debounce;
-	if (last != NULL && rules->when_busy == WHEN_BUSY_REPLACE)
-		code_defer(machine, replace_older, machine->next_instance);
 	return 0;
 }
 

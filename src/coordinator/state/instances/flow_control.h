@@ -18,9 +18,13 @@ int flow_check_ancestors(struct machine *machine, const struct instance_origin *
 /* Whether a debounced start would stay in the queue that `holder` has. */
 bool flow_keeps_queue(const struct instance_origin *origin, const struct running *holder);
 /* These return the catalog's code. The first changes nothing. The second debounces the instance that the first finds, or
- * else delays `origin` and has the instances cancelled that it replaces. */
+ * else delays `origin`. */
 int flow_find(struct machine *machine, const struct instance_origin *origin, struct stand_in *ret_stand_in);
 int flow_admit(struct machine *machine, struct instance_origin *origin, struct stand_in *ret_stand_in);
+/* Call it when a new instance would join its queue. If it replaces older ones, this sets `ret_replaces` and takes over. */
+int flow_replace(struct machine *machine, struct running *running, bool *ret_replaces);
+/* Continues that when the arguments are accepted: has the older instances cancelled, and lets this one join its queue. */
+int flow_accepted(struct machine *machine, struct running *running);
 /* Starts an instance for an event or a failure. `ret_started` is false if another instance stands in for it. */
 int flow_start(struct machine *machine, struct instance_origin *origin, bool *ret_started);
 

@@ -370,7 +370,7 @@ static int create(struct fork *fork, struct slice args, struct buffer *warning, 
 	running->knows_reuse = running->has_no_keys = false; /* Both follow from its origin. */
 	*fork->answer = (struct answer){.number = running->id, .text = join_warnings(fork, running->id, warning)};
 	if (fork->from == 0)
-		return code_catalog_error(machine, running_begin_or_wait(machine, running), error);
+		return code_catalog_error(machine, running_begin_in_turn(machine, running), error);
 	code = instance_load_build(machine, running, fork->origin.id);
 	if (code == 0)
 		code = runs_code(running) ? fork_copy_function(fork, running) : fork_copy_flow(fork, running);

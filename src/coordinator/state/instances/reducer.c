@@ -444,8 +444,13 @@ static int take_for_code(struct machine *machine, struct running *running, Log__
 		call->lost++;
 		returned.final = false;
 	}
-	bool attempted = open && call->state == CALL_RUNNING;
-	int code = take_returned(machine, running, &returned);
+	bool attempted = open && call->state == CALL_RUNNING, again = false;
+	int code = attempted && running->workflow->step != NULL ? task_take_verdict(machine, call, &returned, &again)
+	                                                        : 0;
+	if (code == 0)
+		code = take_returned(machine, running, &returned);
+	if (code == 0 && again)
+		code = task_call_again(machine, call);
 	if (open && call->state == CALL_BACKOFF && call->process->duty == DUTY_STARTED)
 		call->process = &running->workflow->duties[DUTY_RUN]; /* Nobody has begun the next attempt. */
 	if (code == 0 && attempted && call->state == CALL_BACKOFF && (returned.metadata.len == 0 || call->crashes > 0))

@@ -23,6 +23,7 @@
 #include "coordinator/state/instances/control.h"
 #include "coordinator/state/instances/deadlines.h"
 #include "coordinator/state/instances/declared_queues.h"
+#include "coordinator/state/instances/displaced_starts.h"
 #include "coordinator/state/instances/flow_control.h"
 #include "coordinator/state/cluster/file_owners.h"
 #include "coordinator/state/instances/instance_keys.h"
@@ -176,8 +177,10 @@ int running_wake(struct machine *machine, struct running *running, struct error 
 	int code = check_timer(machine, running, &valid);
 	if (code != 0 || !valid)
 		return catalog_failed(machine, code, error);
-	bool delayed = running->phase == PHASE_DELAYED;
+	bool delayed = running->phase == PHASE_DELAYED, replaces = false;
 	running->phase = PHASE_NONE;
+	if (delayed && ((code = flow_replace(machine, running, &replaces)) != 0 || replaces))
+		return catalog_failed(machine, code, error);
 	code = delayed ? running_join_queue(machine, running) : 0;
 	if (code == 0 && !running_waits(running) && !(delayed && running->queue != NULL))
 		code = history(machine, running->id, "begin", 0, SLICE("{}"));
@@ -229,7 +232,7 @@ int instance_insert(struct machine *machine, const struct instance_origin *origi
 	running->queue = choose_queue(machine, origin);
 	running->due_ms = origin->due_ms;
 	running->reuse = origin->reuse.size != 0 ? text_create(origin->reuse) : NULL;
-	running->knows_reuse = running->has_no_types = true;
+	running->knows_reuse = running->has_no_types = running->has_no_displaced = true;
 	/* An instance that releases files must check on completion whether it is kept. */
 	running->has_no_keys = !origin->releases_files;
 	buffer_clear(&machine->scratch);
@@ -291,11 +294,18 @@ int instance_insert(struct machine *machine, const struct instance_origin *origi
 	               requests_begin(machine, running, origin->traceparent, &machine->detail));
 }
 
+int running_begin_in_turn(struct machine *machine, struct running *running)
+{
+	int code = running_join_queue(machine, running);
+	return code != 0 || running_waits(running) ? code : running_begin(machine, running);
+}
+
 int running_begin_or_wait(struct machine *machine, struct running *running)
 {
 	if (running->due_ms <= machine->now) {
-		int code = running_join_queue(machine, running);
-		return code != 0 || running_waits(running) ? code : running_begin(machine, running);
+		bool replaces;
+		int code = flow_replace(machine, running, &replaces);
+		return code != 0 || replaces ? code : running_begin_in_turn(machine, running);
 	}
 	running->phase = PHASE_DELAYED;
 	int code = history_format(machine, running->id, "delayed", 0, "{\"due_ms\":%" PRId64 "}", running->due_ms);
@@ -453,12 +463,9 @@ static int delay_again(struct machine *machine, struct running *running, msec de
 	return code != 0 ? code : deadline_restart(machine, running);
 }
 
-/* An instance that is queued already keeps its place, so that at most one instance waits for the one that runs. */
-int running_debounce(struct machine *machine, struct running *running, const struct instance_origin *origin,
-                     msec debounce, msec debounce_max)
+int running_take_arguments(struct machine *machine, struct running *running, const struct instance_origin *origin)
 {
 	const struct definition *workflow = origin->workflow;
-	int code = running->phase == PHASE_DELAYED ? delay_again(machine, running, debounce, debounce_max) : 0;
 	if (workflow != running->workflow) {
 		running->workflow = workflow;
 		if (running->build != NULL)
@@ -469,12 +476,21 @@ int running_debounce(struct machine *machine, struct running *running, const str
 	running->args = text_create(origin->args);
 	const struct catalog_instance row = {
 		.id = running->id, .version = workflow->version, .args = origin->args, .due_ms = running->due_ms};
-	if (code == 0)
-		code = catalog_instance_replace(machine->catalog, &row);
+	int code = catalog_instance_replace(machine->catalog, &row);
 	if (code == 0)
 		code = types_put(machine, running, VALUE_ARGS, 0, origin->args_types);
+	return code != 0 ? code : files_give(machine, running->id, workflow->name, origin->args);
+}
+
+/* An instance that is queued already keeps its place, so that at most one instance waits for the one that runs. */
+int running_debounce(struct machine *machine, struct running *running, const struct instance_origin *origin,
+                     msec debounce, msec debounce_max)
+{
+	int code = running->phase == PHASE_DELAYED ? delay_again(machine, running, debounce, debounce_max) : 0;
 	if (code == 0)
-		code = files_give(machine, running->id, workflow->name, origin->args);
+		code = displaced_remember(machine, running, origin, false);
+	if (code == 0)
+		code = running_take_arguments(machine, running, origin);
 	return code != 0 ? code
 	                 : history_format(machine, running->id, "debounced", 0, "{\"due_ms\":%" PRId64 "}",
 	                                  running->due_ms);

@@ -31,6 +31,10 @@ int machine_start_instance(struct machine *machine, const struct instance_origin
 /* The two halves of that. */
 int instance_insert(struct machine *machine, const struct instance_origin *origin, struct running **ret_running);
 int running_begin_or_wait(struct machine *machine, struct running *running);
+/* Appends an instance that has not begun to its queue, and makes its first step if it has a turn. */
+int running_begin_in_turn(struct machine *machine, struct running *running);
+/* Gives an instance the version, the build and the arguments of `origin`. */
+int running_take_arguments(struct machine *machine, struct running *running, const struct instance_origin *origin);
 /* Gives the arguments of a debounced start to an instance that has not begun, and renews its delay. */
 int running_debounce(struct machine *machine, struct running *running, const struct instance_origin *origin,
                      msec debounce, msec debounce_max);
