@@ -48,7 +48,8 @@
 	BY_INSTANCE(X, "instance_deadline") BY_INSTANCE(X, "instance_date") BY_INSTANCE(X, "instance_fork") \
 	BY_INSTANCE(X, "file_release") BY_INSTANCE(X, "stream") BY_INSTANCE(X, "stream_chunk") \
 	BY_INSTANCE(X, "stream_writer") BY_INSTANCE(X, "call_entry") BY_INSTANCE(X, "event_listener") \
-	BY_INSTANCE(X, "displaced_start") BY_NAME(X, "call_queue", "process", false) \
+	BY_INSTANCE(X, "displaced_start") BY_INSTANCE(X, "replaced_instance") \
+	BY_NAME(X, "call_queue", "process", false) \
 	X("call_lane", OF_QUEUE, "", "", false) X("call_share", OF_QUEUE, "", "", false) \
 	BY_TEXT(X, "queue_limit", "name") BY_TEXT(X, "kv", "key") BY_TEXT(X, "kv_change", "key") \
 	BY_TEXT(X, "lease", "owner") BY_TEXT(X, "lease_key", "key") BY_TEXT(X, "idempotency_key", "key") \

@@ -1,5 +1,5 @@
 /* Part of migration 13: the indexes that find the recent starts of a declared queue and the open waits for an event, the
- * tables of tables/event_waits.h and tables/displaced_starts.h, and the size of a batch of signals. */
+ * tables of event_waits.h, displaced_starts.h and declared_queues.h, and the size of a batch of signals. */
 #ifndef CLUSTERD_CATALOG_SCHEMA13_START_RULES_H
 #define CLUSTERD_CATALOG_SCHEMA13_START_RULES_H
 
@@ -21,6 +21,7 @@
 	"  instance INTEGER NOT NULL, seq INTEGER NOT NULL, version INTEGER NOT NULL, args TEXT NOT NULL," \
 	"  types TEXT NOT NULL, PRIMARY KEY (instance, seq)" \
 	") STRICT;" \
+	"CREATE TABLE replaced_instance (instance INTEGER PRIMARY KEY, successor INTEGER NOT NULL) STRICT;" \
 	"ALTER TABLE pi_call ADD COLUMN batch_max INTEGER;"
 /* clang-format on */
 

@@ -36,6 +36,26 @@ int catalog_queue_older(struct catalog *catalog, struct slice queue, uint64_t id
 	                        sql_number(below));
 }
 
+int catalog_queue_newer(struct catalog *catalog, struct slice queue, uint64_t id, uint64_t *ret_id)
+{
+	return STATEMENT_NUMBER(catalog, STATEMENT_QUEUE_NEWER, ret_id, sql_name(queue), sql_number(id));
+}
+
+int catalog_replaced_put(struct catalog *catalog, uint64_t id, uint64_t successor)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_REPLACED_PUT, sql_number(id), sql_number(successor));
+}
+
+int catalog_replaced_read(struct catalog *catalog, uint64_t id, uint64_t *ret_successor)
+{
+	return STATEMENT_NUMBER(catalog, STATEMENT_REPLACED_READ, ret_successor, sql_number(id));
+}
+
+int catalog_replace_older(struct catalog *catalog, struct slice queue, uint64_t successor)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_REPLACED_OLDER, sql_name(queue), sql_number(successor));
+}
+
 int catalog_queue_ancestor(struct catalog *catalog, struct slice queue, uint64_t id, uint64_t *ret_id)
 {
 	return STATEMENT_NUMBER(catalog, STATEMENT_QUEUE_ANCESTOR, ret_id, sql_name(queue), sql_number(id));

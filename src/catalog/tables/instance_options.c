@@ -81,9 +81,9 @@ int catalog_date_exists(struct catalog *catalog, const struct catalog_timer *tim
 
 int catalog_instance_options_delete(struct catalog *catalog, uint64_t first, uint64_t last)
 {
-	static const enum statement_id tables[] = {STATEMENT_RANGE_LABELS, STATEMENT_RANGE_DEADLINES,
-	                                           STATEMENT_RANGE_DATES, STATEMENT_RANGE_FORKS,
-	                                           STATEMENT_RANGE_LISTENERS};
+	static const enum statement_id tables[] = {STATEMENT_RANGE_LABELS,    STATEMENT_RANGE_DEADLINES,
+	                                           STATEMENT_RANGE_DATES,     STATEMENT_RANGE_FORKS,
+	                                           STATEMENT_RANGE_LISTENERS, STATEMENT_RANGE_REPLACED};
 	int result = 0;
 	for (size_t i = 0; i < sizeof tables / sizeof tables[0] && result == 0; i++)
 		result = STATEMENT_RUN(catalog, tables[i], sql_number(first), sql_number(last));

@@ -80,6 +80,16 @@
 	  " SELECT max(id) FROM up CROSS JOIN queue_entry NOT INDEXED ON instance = id WHERE queue = ?1") \
 	X(STATEMENT_QUEUE_RATE, "SELECT iif(sum(starts) >= ?4, min(time_ms), 0) FROM rate_value_window" \
 	  " INDEXED BY rate_value_window_queue WHERE process = ?1 AND " SQL_IS_RATE_OF_QUEUE " AND value = ?2 AND time_ms > ?3") \
+	X(STATEMENT_QUEUE_NEWER, "SELECT instance FROM queue_entry INDEXED BY queue_entry_order" \
+	  " WHERE queue = ?1 AND instance > ?2 ORDER BY position DESC LIMIT 1") \
+	X(STATEMENT_REPLACED_PUT, "INSERT INTO replaced_instance VALUES (?1, ?2)") \
+	X(STATEMENT_REPLACED_READ, "SELECT successor FROM replaced_instance WHERE instance = ?1") \
+	X(STATEMENT_REPLACED_OLDER, "INSERT OR IGNORE INTO replaced_instance SELECT id, ?2 FROM pi_instance" \
+	  " INDEXED BY pi_instance_queue WHERE queue = ?1 AND id < ?2 AND state <> 'expired' AND id > coalesce((" \
+	  "SELECT id FROM pi_instance INDEXED BY pi_instance_queue CROSS JOIN replaced_instance ON instance = id" \
+	  " WHERE queue = ?1 AND id < ?2 AND successor > id ORDER BY id DESC LIMIT 1), 0)" \
+	  " AND NOT EXISTS (SELECT 1 FROM instance_fork WHERE instance = ?2)") \
+	X(STATEMENT_RANGE_REPLACED, "DELETE FROM replaced_instance WHERE instance BETWEEN ?1 AND ?2") \
 	X(STATEMENT_DISPLACED_PUT, "INSERT INTO displaced_start VALUES (?1, coalesce(iif(?2," \
 	  " (SELECT max(seq) + 1 FROM displaced_start WHERE instance = ?1)," \
 	  " (SELECT min(seq) - 1 FROM displaced_start WHERE instance = ?1)), 0), ?3, ?4, ?5)") \

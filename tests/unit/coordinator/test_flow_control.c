@@ -224,6 +224,68 @@ static void a_debounced_start_replaces_an_instance_with_the_arguments_that_are_a
 	assert_tells(fixture, STATES, "1|completed|1,2|completed|2,3|failed|3");
 }
 
+static void assert_stale(struct machine_fixture *fixture, uint64_t id, const char *cause)
+{
+	Log__Entry commands[] = {ENTRY_RETRY(.instance = id, .force = true), ENTRY_FORK(.instance = id, .force = true)};
+	for (size_t i = 0; i < 2; i++) {
+		asks(fixture, &commands[i]);
+		assert_int_equal(fixture->answer.code, ERR_CONFLICT);
+		assert_non_null(strstr(buffer_string(&fixture->text), cause));
+	}
+}
+
+static void an_instance_does_not_run_again_after_a_later_start(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	declares(fixture, "workflows", REPLACE);
+	for (int n = 1; n <= 2; n++)
+		instance_answers(fixture, starts_main(fixture, n), FAIL);
+	starts_main(fixture, 3);
+	assert_stale(fixture, 2, "workflow 3 is newer and has not finished");
+	instance_answers(fixture, 3, RETURN);
+	asks(fixture, &ENTRY_CONTROL(.instance = 3, .action = CONTROL_DELETE));
+	assert_stale(fixture, 1, "workflow 2 has replaced it");
+	assert_stale(fixture, 2, "workflow 3 has replaced it");
+	declares(fixture, "workflows", ",\"flow\":{\"concurrency\":1}");
+	retries(fixture, 1);
+	assert_tells(fixture, STATES, "1|running|1,2|failed|2");
+	instance_answers(fixture, 1, RETURN);
+	asks(fixture, &ENTRY_CONTROL(.instance = 1, .action = CONTROL_DELETE));
+	assert_tells(fixture, "SELECT instance FROM replaced_instance", "2");
+}
+
+static void a_rejected_start_and_a_fork_leave_an_instance_the_newest(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	declares(fixture, "workflows", REPLACE);
+	instance_answers(fixture, starts_main(fixture, 1), FAIL);
+	instance_answers(fixture, starts_main(fixture, 2), REJECT);
+	retries(fixture, 1);
+	instance_answers(fixture, 1, RETURN);
+	for (uint64_t fork = 3; fork <= 4; fork++) {
+		asks(fixture, &ENTRY_FORK(.instance = 1));
+		instance_answers(fixture, fork, RETURN);
+	}
+	assert_tells(fixture, STATES, "1|completed|1,2|failed|2,3|completed|1,4|completed|1");
+}
+
+static void a_start_that_a_debounce_has_left_behind_does_not_run_later(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	declares(fixture, "workflows", BOTH);
+	starts_main(fixture, 1);
+	starts_main(fixture, 2);
+	passes(fixture, 100);
+	starts_main(fixture, 3);
+	function_answers(fixture, REJECT);
+	function_answers(fixture, FAIL);
+	passes(fixture, 100);
+	instance_answers(fixture, 2, RETURN);
+	assert_tells(fixture, STATES, "1|failed|1,2|completed|3,3|failed|2");
+	assert_stale(fixture, 1, "workflow 2 has replaced it");
+	assert_stale(fixture, 3, "workflow 1 has replaced it");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -236,6 +298,9 @@ int main(void)
 		MACHINE_TEST(an_older_cluster_remembers_no_start),
 		MACHINE_TEST(only_an_accepted_start_replaces_an_instance),
 		MACHINE_TEST(a_debounced_start_replaces_an_instance_with_the_arguments_that_are_accepted),
+		MACHINE_TEST(an_instance_does_not_run_again_after_a_later_start),
+		MACHINE_TEST(a_rejected_start_and_a_fork_leave_an_instance_the_newest),
+		MACHINE_TEST(a_start_that_a_debounce_has_left_behind_does_not_run_later),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -447,6 +447,7 @@ int code_fail(struct machine *machine, struct running *running, const struct cod
 	struct buffer *text = &machine->scratch;
 	running->code->is.settled = command->settled;
 	running->code->is.compensated = command->compensated;
+	running->rejected = command->error.rejected;
 	buffer_clear(text);
 	if (command->error.details.size + command->error.caused_by.size + command->failures.size +
 	            command->handlers.size + command->unread.size + (size_t)command->caught !=

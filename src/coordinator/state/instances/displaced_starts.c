@@ -6,6 +6,7 @@
  * in the queue. */
 #include "coordinator/state/instances/displaced_starts.h"
 
+#include "catalog/tables/declared_queues.h"
 #include "catalog/tables/displaced_starts.h"
 #include "catalog/tables/instance_options.h"
 #include "coordinator/state/functions/code_internal.h"
@@ -63,6 +64,8 @@ static int copy_rejected(struct machine *machine, const struct running *running,
 	buffer_finish(&types);
 	if (code == 0)
 		code = running_begin(machine, *ret_copy);
+	if (code == 0) /* Its id does not tell which starts came after its own, so it must not overwrite their work. */
+		code = catalog_replaced_put(machine->catalog, (*ret_copy)->id, running->id);
 	return code != 0 ? code
 	                 : history_format(machine, running->id, "rejected", 0, "{\"instance\":%" PRIu64 "}",
 	                                  (*ret_copy)->id);

@@ -92,6 +92,7 @@ static int start_failed(struct machine *machine, const struct instance_origin *o
 		code = running_begin(machine, running);
 	if (code != 0 || running->finished)
 		return code;
+	running->rejected = true;
 	return running_finish(machine, running, "failed", "failed", NULL, text_create(slice_of(why->text)));
 }
 

@@ -13,9 +13,9 @@
 #include "catalog/tables/held.h"
 #include "coordinator/state/functions/code_internal.h"
 #include "coordinator/state/instances/deadlines.h"
-#include "coordinator/state/instances/displaced_starts.h"
 #include "coordinator/state/instances/emitting.h"
 #include "coordinator/state/instances/failure_handlers.h"
+#include "coordinator/state/instances/flow_control.h"
 #include "coordinator/state/instances/fork.h"
 #include "coordinator/state/instances/instance_keys.h"
 #include "coordinator/state/jobs/job_moves.h"
@@ -275,7 +275,7 @@ int running_finish(struct machine *machine, struct running *running, const char 
 	if (code == 0 && !running->has_no_keys && slice_is(row.state, "completed"))
 		code = release_files_on_completion(machine, running->id);
 	if (code == 0)
-		code = displaced_forget(machine, running);
+		code = flow_finished(machine, running);
 	bool leaves_work = false;
 	if (code == 0 && running->queue != NULL)
 		code = find_work(machine, running, &leaves_work);
@@ -624,6 +624,9 @@ static int prepare_retry(struct machine *machine, const Log__Entry *command, str
 		code = instance_key_check_retry(machine, command->retry->instance, ret_answer);
 	if (code == 0 && ret_answer->code == 0)
 		code = read_retried(machine, command, retried, ret_answer);
+	if (code == 0 && retried->queue != NULL)
+		code = flow_check_rerun(machine, retried->workflow, text_slice(retried->queue),
+		                        command->retry->instance, ret_answer);
 	if (code != 0)
 		return error_set(error, code, "the catalog failed: %s", catalog_error(machine->catalog));
 	if (retried->workflow != NULL && retried->queue != NULL)
@@ -631,7 +634,7 @@ static int prepare_retry(struct machine *machine, const Log__Entry *command, str
 		                   ret_answer);
 	if (ret_answer->code == 0 && retried->workflow != NULL && retried->workflow->duties != NULL)
 		return code_prepare_retry(machine, command->retry->instance, command->retry->force, ret_answer, error);
-	if (retried->workflow != NULL && retried->workflow->scoped)
+	if (ret_answer->code == 0 && retried->workflow != NULL && retried->workflow->scoped)
 		return scopes_prepare_retry(machine, command, retried->step, ret_answer, error);
 	return 0;
 }

@@ -141,16 +141,20 @@ static int replace_older(struct machine *machine, uint64_t successor, struct err
 	return code;
 }
 
-static bool declares_replace(const struct machine *machine, const struct definition *workflow, const struct text *queue)
+static bool declares_replace(const struct machine *machine, const struct definition *workflow, struct slice queue)
 {
 	const struct start_rules *rules = flow_rules(workflow);
-	return rules != NULL && rules->when_busy == WHEN_BUSY_REPLACE && queue != NULL &&
-	       declared_queue_rules(machine, text_slice(queue)) == rules;
+	return rules != NULL && rules->when_busy == WHEN_BUSY_REPLACE && declared_queue_rules(machine, queue) == rules;
+}
+
+static bool replaces(const struct machine *machine, const struct running *running)
+{
+	return running->queue != NULL && declares_replace(machine, running->workflow, text_slice(running->queue));
 }
 
 int flow_accepted(struct machine *machine, struct running *running)
 {
-	if (declares_replace(machine, running->workflow, running->queue))
+	if (replaces(machine, running))
 		code_defer(machine, replace_older, running->id);
 	return running_begin_in_turn(machine, running);
 }
@@ -158,10 +162,9 @@ int flow_accepted(struct machine *machine, struct running *running)
 int flow_replace(struct machine *machine, struct running *running, bool *ret_replaces)
 {
 	uint64_t older = 0;
-	int code = declares_replace(machine, running->workflow, running->queue)
-	                   ? declared_queue_older(machine, text_slice(running->queue), running->id, &(uint64_t){0},
-	                                          &older)
-	                   : 0;
+	int code = replaces(machine, running) ? declared_queue_older(machine, text_slice(running->queue), running->id,
+	                                                             &(uint64_t){0}, &older)
+	                                      : 0;
 	*ret_replaces = older != 0;
 	if (code != 0 || older == 0)
 		return code;
@@ -172,6 +175,35 @@ int flow_replace(struct machine *machine, struct running *running, bool *ret_rep
 	/* A start can name an earlier version that is not a function, and that has no activations. */
 	bool is_function = runs_code(running) && running->workflow->step == NULL;
 	return is_function ? code_probe(machine, running) : flow_accepted(machine, running);
+}
+
+/* Retention may delete this instance before the older ones, so the fact is stored with those. */
+int flow_finished(struct machine *machine, struct running *running)
+{
+	int code = displaced_forget(machine, running);
+	if (code != 0 || running->rejected || !replaces(machine, running))
+		return code;
+	return catalog_replace_older(machine->catalog, text_slice(running->queue), running->id);
+}
+
+int flow_check_rerun(struct machine *machine, const struct definition *workflow, struct slice queue, uint64_t id,
+                     struct answer *ret_answer)
+{
+	uint64_t successor = 0, unfinished = 0;
+	if (!declares_replace(machine, workflow, queue))
+		return 0;
+	int code = catalog_replaced_read(machine->catalog, id, &successor);
+	if (code == 0 && successor == 0)
+		code = catalog_queue_newer(machine->catalog, queue, id, &unfinished);
+	if (successor != 0 || unfinished != 0)
+		*ret_answer = answer_error(
+			ERR_CONFLICT,
+			"workflow %llu cannot run again, because workflow %llu %s, and it could overwrite "
+			"newer work; start %.*s again with the arguments that it should have now",
+			(unsigned long long)id, (unsigned long long)(successor != 0 ? successor : unfinished),
+			successor != 0 ? "has replaced it" : "is newer and has not finished",
+			SLICE_ARGS(workflow->name));
+	return code;
 }
 
 int flow_admit(struct machine *machine, struct instance_origin *origin, struct stand_in *ret_stand_in)

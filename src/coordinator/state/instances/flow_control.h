@@ -25,6 +25,11 @@ int flow_admit(struct machine *machine, struct instance_origin *origin, struct s
 int flow_replace(struct machine *machine, struct running *running, bool *ret_replaces);
 /* Continues that when the arguments are accepted: has the older instances cancelled, and lets this one join its queue. */
 int flow_accepted(struct machine *machine, struct running *running);
+/* Call it when an instance finishes. */
+int flow_finished(struct machine *machine, struct running *running);
+/* Sets a refusal if a retry or a fork of the instance `id` of `queue` could overwrite the work of a later start. */
+int flow_check_rerun(struct machine *machine, const struct definition *workflow, struct slice queue, uint64_t id,
+                     struct answer *ret_answer);
 /* Starts an instance for an event or a failure. `ret_started` is false if another instance stands in for it. */
 int flow_start(struct machine *machine, struct instance_origin *origin, bool *ret_started);
 

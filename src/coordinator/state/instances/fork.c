@@ -12,6 +12,7 @@
 #include "coordinator/state/functions/code_internal.h"
 #include "coordinator/state/instances/deadlines.h"
 #include "coordinator/state/instances/declared_queues.h"
+#include "coordinator/state/instances/flow_control.h"
 #include "coordinator/state/cluster/file_owners.h"
 #include "coordinator/state/instances/instance_keys.h"
 #include "coordinator/state/instances/starts.h"
@@ -419,6 +420,10 @@ int apply_fork(struct machine *machine, const Log__Entry *command, struct answer
 		choose_workflow(&fork, &args);
 	if (code == 0 && !is_refused(&fork))
 		check_limit_by(&fork, buffer_slice(&args));
+	if (code == 0 && !is_refused(&fork))
+		code = code_catalog_error(
+			machine,
+			flow_check_rerun(machine, fork.workflow, fork.origin.queue, fork.origin.id, ret_answer), error);
 	if (code == 0 && !is_refused(&fork) && fork.from != 0)
 		code = plan(&fork, command->fork->force, &warning, error);
 	if (code == 0 && !is_refused(&fork))
