@@ -36,6 +36,7 @@
 	BY_NAME(X, "early_expiry", "process", false) BY_NAME(X, "abandoned_child", "process", false) \
 	BY_NAME(X, "unhandled_signal", "process", false) BY_NAME(X, "file_owner", "name", false) \
 	BY_NAME(X, "secret", "name", false) X("event_subscriber", "{name t.process}", "process program", "", false) \
+	BY_TEXT(X, "program_run", "program") \
 	X("pi_instance", "{indexed t.process}", "process key queue worker_job", "error refusal", false) \
 	X("pi_call", OF_INSTANCE, "process", "error", false) \
 	X("pi_history", OF_INSTANCE, "", "detail", false) \

@@ -110,6 +110,7 @@
 	HASHED("event_listener", "instance, name, key", "Events that unfinished or failed instances keep") \
 	HASHED("displaced_start", "instance, seq", "Arguments of starts that were debounced or skipped") \
 	HASHED("replaced_instance", "instance", "Instances that a later start has replaced") \
+	HASHED("program_run", "program, run", "The order of the deployments of a program of workers") \
 	HASHED("event_subscriber", "process", "Programs that have declared workflows with events") \
 	OTHER("active_ingress", "The job of the ingress, while it is active") \
 	OTHER("applied_revision", "Outcomes of the revisions of applied projects") \

@@ -120,6 +120,27 @@ def test_the_rules_are_those_of_the_code_that_was_declared_last(client: Client) 
     assert [client.instance(each)["phase"] for each in client.start_many("Shift", [{}] * 2)] == [None, "queued"]
 
 
+def test_a_restarted_worker_of_an_earlier_deployment_takes_nothing_back(
+    client: Client, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture,
+) -> None:
+    def started_after(run: int, event: str, *others: str) -> list[int]:
+        monkeypatch.setenv("CLUSTERD_DECLARE_AS", f"shop@{run}")
+        program = clusterd.Worker(client)
+        for name in "Rolling", *others:
+            program.workflow(name, on=event)(idle)
+        return [program.register()[0]["version"], client.emit("old").started, client.emit("new").started]
+
+    assert [started_after(1, "old"), started_after(2, "old")] == [[1, 1, 0]] * 2
+    assert started_after(3, "new", "Added") == [2, 0, 2]
+    assert [started_after(2, "old"), started_after(1, "old")] == [[1, 0, 2]] * 2
+    assert "shop@2 is not the latest deployment" in caplog.text
+    assert started_after(4, "old") == [3, 1, 0]  # A rollback is a new deployment.
+    monkeypatch.setenv("CLUSTERD_DECLARE_NEWEST", "1")
+    assert started_after(3, "new", "Added") == [4, 0, 2]
+    monkeypatch.delenv("CLUSTERD_DECLARE_NEWEST")
+    assert [started_after(4, "old"), started_after(3, "new", "Added")] == [[3, 0, 2], [4, 0, 2]]
+
+
 def test_older_code_with_the_same_rules_does_not_replace_newer_code(client: Client) -> None:
     async def newer(ctx: Context, event: str) -> None:
         pass

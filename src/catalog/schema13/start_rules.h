@@ -17,6 +17,9 @@
 	"CREATE TABLE event_subscriber (" \
 	"  process TEXT PRIMARY KEY, program TEXT NOT NULL, program_run TEXT NOT NULL, dropped INTEGER NOT NULL" \
 	") STRICT, WITHOUT ROWID;" \
+	"CREATE TABLE program_run (" \
+	"  program TEXT NOT NULL, run TEXT NOT NULL, seq INTEGER NOT NULL, PRIMARY KEY (program, run)" \
+	") STRICT, WITHOUT ROWID;" \
 	"CREATE TABLE displaced_start (" \
 	"  instance INTEGER NOT NULL, seq INTEGER NOT NULL, version INTEGER NOT NULL, args TEXT NOT NULL," \
 	"  types TEXT NOT NULL, PRIMARY KEY (instance, seq)" \

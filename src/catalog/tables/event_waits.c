@@ -50,6 +50,18 @@ int catalog_listeners_delete(struct catalog *catalog, uint64_t instance)
 	return result != 0 ? result : STATEMENT_RUN(catalog, STATEMENT_KEPT_EVENTS_DELETE, sql_number(instance));
 }
 
+int catalog_run_put(struct catalog *catalog, struct slice program, struct slice run, uint32_t kept)
+{
+	int result = STATEMENT_RUN(catalog, STATEMENT_PROGRAM_RUN_PUT, sql_name(program), sql_name(run));
+	return result != 0 ? result
+	                   : STATEMENT_RUN(catalog, STATEMENT_PROGRAM_RUNS_TRIM, sql_name(program), sql_number(kept));
+}
+
+int catalog_run_is_outdated(struct catalog *catalog, struct slice program, struct slice run)
+{
+	return STATEMENT_HAS_ROW(catalog, STATEMENT_PROGRAM_RUN_OLD, sql_name(program), sql_name(run));
+}
+
 int catalog_subscriber_put(struct catalog *catalog, struct slice workflow, struct slice program, struct slice run)
 {
 	return STATEMENT_RUN(catalog, STATEMENT_SUBSCRIBER_PUT, sql_name(workflow), sql_name(program), sql_name(run));

@@ -2,7 +2,8 @@
  *
  * The open waits are rows of pi_call. The table event_listener has each name and key for which an unfinished or failed
  * instance has waited. Its `wait_seq` is the position in the history of the latest such wait, or 0 after the instance has
- * missed an event. The table event_subscriber has the program that last declared each workflow with events. */
+ * missed an event. The table event_subscriber has the program that last declared each workflow with events, and
+ * program_run has the order of the runs of each program. */
 #ifndef CLUSTERD_CATALOG_EVENT_WAITS_H
 #define CLUSTERD_CATALOG_EVENT_WAITS_H
 
@@ -30,6 +31,11 @@ int catalog_listeners_restore(struct catalog *catalog, uint64_t instance, uint32
 int catalog_listeners_move(struct catalog *catalog, uint64_t from, uint64_t to);
 /* This also deletes the events in the instance's queue of signals. */
 int catalog_listeners_delete(struct catalog *catalog, uint64_t instance);
+
+/* Makes `run` the latest one of the program, and forgets all but the last `kept` runs. */
+int catalog_run_put(struct catalog *catalog, struct slice program, struct slice run, uint32_t kept);
+/* Returns 1 if a later run has succeeded this one, or else 0 or an ERR_. */
+int catalog_run_is_outdated(struct catalog *catalog, struct slice program, struct slice run);
 
 int catalog_subscriber_put(struct catalog *catalog, struct slice workflow, struct slice program, struct slice run);
 /* Marks the workflows of a program as dropped, except for those of this run. An empty `run` excepts none. */

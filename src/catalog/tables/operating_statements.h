@@ -15,6 +15,7 @@
 	" WHERE name = ?1 AND key = ?2 AND prefix = ?3 AND wait_seq > 0 AND NOT EXISTS (SELECT 1 FROM pi_call" \
 	" INDEXED BY pi_call_event WHERE process = ?1 AND args = ?2 AND instance = l.instance AND " SQL_IS_EVENT_WAIT ")" \
 	" ORDER BY wait_seq DESC, instance DESC"
+#define LAST_RUN "(SELECT max(seq) FROM program_run WHERE program = ?1)"
 
 #define OPERATING_STATEMENTS(X) \
 	X(STATEMENT_LABEL_PUT, "INSERT INTO instance_label (instance, name, value) VALUES (?1, ?2, ?3)" \
@@ -114,6 +115,10 @@
 	X(STATEMENT_SUBSCRIBERS_DROP, "UPDATE event_subscriber SET dropped = 1 WHERE program = ?1" \
 	  " AND (program_run <> ?2 OR ?2 = '')") \
 	X(STATEMENT_SUBSCRIBER_DROPPED, "SELECT 1 FROM event_subscriber WHERE process = ?1 AND dropped") \
+	X(STATEMENT_PROGRAM_RUN_PUT, "INSERT OR REPLACE INTO program_run SELECT ?1, ?2, coalesce(max(seq), 0) + 1" \
+	  " FROM program_run WHERE program = ?1 AND run <> ?2") \
+	X(STATEMENT_PROGRAM_RUNS_TRIM, "DELETE FROM program_run WHERE program = ?1 AND seq <= " LAST_RUN " - ?2") \
+	X(STATEMENT_PROGRAM_RUN_OLD, "SELECT 1 FROM program_run WHERE program = ?1 AND run = ?2 AND seq < " LAST_RUN) \
 	X(STATEMENT_SIGNAL_BATCH, "SELECT seq, length(CAST(value AS BLOB)) FROM signal" \
 	  " WHERE instance = ?1 AND name = ?2 AND key = ?3 ORDER BY seq") \
 	X(STATEMENT_ACTIVITY_ADD, "INSERT INTO workflow_activity VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)" \

@@ -3,12 +3,12 @@
 #include "base/arena.h"
 #include "base/json.h"
 #include "base/memory.h"
-#include "coordinator/state/instances/emitting.h"
 #include "coordinator/state/instances/queues.h"
 #include "coordinator/state/instances/reuse.h"
 #include "coordinator/state/jobs/job_files.h"
 #include "coordinator/state/jobs/service_settings.h"
 #include "coordinator/state/owners.h"
+#include "coordinator/state/programs.h"
 #include "coordinator/state/projects/projects.h"
 #include "workflow/registry/released.h"
 
@@ -177,11 +177,13 @@ int apply_register(struct machine *machine, const Log__Entry *command, struct an
 {
 	struct registration registration;
 	struct buffer diagnostics = BUFFER_EMPTY;
-	int code = register_unit(machine, command, &registration, &diagnostics, ret_answer);
+	int outdated = program_is_outdated(machine, command, &registration, &diagnostics);
+	int code = outdated < 0 ? outdated : 0;
+	if (outdated == 0)
+		code = register_unit(machine, command, &registration, &diagnostics, ret_answer);
 	if (code == 0 && ret_answer->code == 0) {
-		code = declared_schedules_follow(machine, &registration, &diagnostics);
-		if (code == 0)
-			code = subscribers_follow(machine, command, &registration);
+		if (!outdated && (code = declared_schedules_follow(machine, &registration, &diagnostics)) == 0)
+			code = program_follow(machine, command, &registration);
 		declarations_warn(machine, &registration, &diagnostics);
 		buffer_clear(&machine->scratch);
 		registration_print(&registration, buffer_slice(&diagnostics), &machine->scratch);

@@ -77,6 +77,8 @@ const struct definition *registry_resolve_call(const struct registry *registry, 
 /* Only applies `with`, to the given version. */
 const struct definition *registry_override(const struct registry *registry, const struct definition *process,
                                            const struct call_options *options);
+/* Finds the newest version that a worker has declared in the same way as `definition`, or returns NULL. */
+const struct definition *registry_find_declared(const struct registry *registry, const struct definition *definition);
 /* Like registry_find, but also finds the definitions that these two functions return. */
 const struct definition *registry_find_for_call(const struct registry *registry, struct slice name, uint32_t version);
 /* The job that runs this attempt (1, 2, …) of a process with resources; see step_job.h. */

@@ -12,7 +12,7 @@
 #include "workflow/types/sent_values.h"
 
 /* Any earlier version counts, so that a restarted old worker does not become the newest. */
-static const struct definition *find_declared(const struct registry *registry, const struct definition *definition)
+const struct definition *registry_find_declared(const struct registry *registry, const struct definition *definition)
 {
 	const struct definition *newest = registry_find(registry, definition->name, 0);
 	for (uint32_t version = newest != NULL ? newest->version : 0; version > 0; version--) {
@@ -128,7 +128,7 @@ int registry_declare_unit(struct registry *registry, uint64_t version, struct un
 	registration->entries = mem_array((size_t)registration->count + 1, sizeof *registration->entries);
 	for (uint32_t i = 0; i < registration->count; i++) {
 		struct definition *definition = &definitions[i];
-		const struct definition *same = find_declared(registry, definition);
+		const struct definition *same = registry_find_declared(registry, definition);
 		const struct definition *newest = registry_find(registry, definition->name, 0);
 		/* Only the newest version's start rules apply, and they must be those of the code that runs. */
 		if (same != NULL && same != newest && (as_newest || !start_rules_equal(same->rules, newest->rules)))

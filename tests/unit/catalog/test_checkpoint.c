@@ -335,6 +335,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO event_listener VALUES (1, 'e', 'null', '', 1)",
 		"INSERT INTO displaced_start VALUES (1, 1, 1, '{}', '')",
 		"INSERT INTO replaced_instance VALUES (1, 2)",
+		"INSERT INTO program_run VALUES ('dev', '@1', 1)",
 		"INSERT INTO event_subscriber VALUES ('P', 'dev', '@1', 0)",
 		"INSERT INTO instance_date VALUES (1, 1, 0)",
 		"INSERT INTO instance_fork VALUES (2, 1)",

@@ -15,7 +15,6 @@
 #include "coordinator/state/instances/signals.h"
 #include "coordinator/state/jobs/job_builds.h"
 #include "records/events.h"
-#include "workflow/code/declaration.h"
 #include "workflow/code/start_rules.h"
 
 #define EVENT_LABEL "clusterd/event"
@@ -260,30 +259,5 @@ int apply_emit(struct machine *machine, const Log__Entry *command, struct answer
 	mem_free(event.subscribers);
 	mem_free(event.waits);
 	mem_free(event.listeners);
-	return code;
-}
-
-int subscribers_follow(struct machine *machine, const Log__Entry *command, const struct registration *registration)
-{
-	const Log__Register *body = command->register_;
-	struct buffer program = BUFFER_EMPTY, text = BUFFER_EMPTY;
-	if (machine->version < FEATURE_START_RULES || body->n_files != 1 ||
-	    !slice_is(to_slice(body->files[0]->path), DECLARATION_PATH))
-		return 0;
-	struct slice rest = slice_of(json_get_text(json_trim(to_slice(body->files[0]->text)), "program", &text));
-	struct slice name = {rest.data, strcspn(rest.data, "@")};
-	struct slice run = {rest.data + name.size, rest.size - name.size};
-	if (name.size != 0)
-		buffer_format(&program, "%.*s%.*s", SLICE_ARGS(to_slice(command->prefix)), SLICE_ARGS(name));
-	int code = name.size != 0 ? catalog_subscribers_drop(machine->catalog, buffer_slice(&program), run) : 0;
-	for (uint32_t i = 0; i < registration->count && code == 0; i++) {
-		const struct definition *workflow = registration->entries[i].definition;
-		while (workflow->newer != NULL)
-			workflow = workflow->newer;
-		if (workflow->rules != NULL && workflow->rules->event_count != 0)
-			code = catalog_subscriber_put(machine->catalog, workflow->name, buffer_slice(&program), run);
-	}
-	buffer_finish(&program);
-	buffer_finish(&text);
 	return code;
 }

@@ -6,9 +6,6 @@
 
 /* The text of the answer is a refusal, after which nothing has changed, or else {"started": N, "woken": N}. */
 int apply_emit(struct machine *machine, const Log__Entry *command, struct answer *ret_answer, struct error *error);
-/* A declaration with the member `program`, which is NAME or NAME@RUN, replaces the subscriptions of that program. Those
- * that the same run has declared stay. Returns the catalog's code. */
-int subscribers_follow(struct machine *machine, const Log__Entry *command, const struct registration *registration);
 /* Sets the answer if a failed instance is in the queue of no value of `limit_by`, because its event lacked that value. */
 void misfit_check_retry(const struct machine *machine, const struct definition *workflow, struct slice queue,
                         struct slice args, struct answer *ret_answer);
