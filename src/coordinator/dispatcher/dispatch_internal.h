@@ -14,6 +14,7 @@ struct dispatch_share {
 	uint64_t instance;
 	uint32_t ref;
 	struct bucket *bucket;
+	bool begins;                     /* It is the first activation of an instance. */
 	LIST_ENTRY(dispatch_share) link; /* in its process's limits */
 };
 
@@ -169,6 +170,8 @@ bool lane_admits(struct dispatch *dispatch, struct lane *lane, msec now);
 void lane_pass_turn(struct dispatch *dispatch, struct lane *lane);
 /* If the lane has the activations of one tenant, returns that tenant's lane in `runs` or NULL, and else the first lane. */
 const struct lane *lane_of_runs(const struct lane *activations, const struct waiting *runs);
+/* If the lane belongs to one tenant, returns how many of that tenant's first activations are at workers, and else 0. */
+uint32_t lane_beginning(const struct lane *lane);
 void lanes_wake(struct dispatch *dispatch, msec now); /* those whose wait ends by then */
 /* Counts a call that begins to run: against `concurrency`, and with share_note_start against `rate`. */
 void share_take(struct dispatch *dispatch, struct work *work);

@@ -20,6 +20,7 @@ struct bucket {
 	uint64_t value;
 	struct limits *limits;
 	struct throttle throttle;
+	uint32_t beginning;           /* Counts the running attempts that are first activations. */
 	struct process_settings *own; /* of runs; NULL: those of `limits` apply */
 	LIST_HEAD(, lane) lanes;      /* one for each version with waiting calls */
 	bool idle;
@@ -268,6 +269,11 @@ const struct lane *lane_of_runs(const struct lane *activations, const struct wai
 	return lane;
 }
 
+uint32_t lane_beginning(const struct lane *lane)
+{
+	return lane->bucket->value != 0 ? lane->bucket->beginning : 0;
+}
+
 void lanes_wake(struct dispatch *dispatch, msec now)
 {
 	struct lane *lane;
@@ -347,6 +353,8 @@ void share_take(struct dispatch *dispatch, struct work *work)
 	                                ? work->lane->bucket
 	                                : bucket_of_call(dispatch, work->queue->limits, work->key.instance, ref);
 	share_enter(&work->share, bucket, work->key.instance, ref);
+	work->share.begins = work_begins_instance(work);
+	bucket->beginning += work->share.begins;
 }
 
 void share_note_start(const struct dispatch_share *share, msec now)
@@ -361,7 +369,14 @@ void share_release(struct dispatch *dispatch, struct dispatch_share *share)
 	if (dispatch->source.released != NULL && throttle_applies(bucket_settings(bucket)))
 		dispatch->source.released(dispatch->source.context, bucket->value);
 	bucket->throttle.running--;
+	bucket->beginning -= share->begins;
 	LIST_REMOVE(share, link);
+	/* The next instance of the tenant may wait for the workers of another build. */
+	for (struct lane *lane = LIST_FIRST(&bucket->lanes); lane != NULL && share->begins;
+	     lane = LIST_NEXT(lane, link)) {
+		if (bucket->value != 0 && lane->queue->state == QUEUE_BLOCKED)
+			dispatch_queue_enter(dispatch, lane->queue, QUEUE_RUNNABLE);
+	}
 	bucket_wake(dispatch, bucket);
 	bucket_let_go(bucket);
 }

@@ -6,12 +6,17 @@
  * cost little beside them, and new instances begin so that they can set their timers and take their signals. If the
  * workflow has `limit_by`, only the instances with the same value count.
  *
+ * A worker handles its activations in their order, so the turns of those values mean little if one value's backlog fills
+ * the worker. Each value therefore has only about as many unanswered first activations as the workers have slots.
+ *
  * A worker starts a function's runs by itself if it has a free slot, which saves two round trips. It is told not to while
  * calls of a higher priority wait for its slots, or calls of the same priority have waited for long. */
 #include "coordinator/dispatcher/dispatch_internal.h"
 
 #define BACKLOG_INSTANCES 64
 #define BACKLOG_AGE_MS 5000
+#define BEGINNING_MIN \
+	16 /* A worker with fewer slots counts as having this many, so that its polls still carry batches. */
 
 bool work_begins_instance(const struct work *work)
 {
@@ -25,10 +30,23 @@ static bool is_long(const struct dispatch *dispatch, const struct lane *lane)
 	       (ticket != NULL && dispatch->source.has_deferred(ticket));
 }
 
+static bool fills_workers(const struct lane *lane)
+{
+	uint32_t beginning = lane_beginning(lane);
+	uint64_t room = 0;
+	for (size_t i = 0; i < lane->queue->place_count && room <= beginning; i++) {
+		uint32_t credit = lane->queue->places[i]->credit;
+		room += credit > BEGINNING_MIN ? credit : BEGINNING_MIN;
+	}
+	return room != 0 && beginning >= room;
+}
+
 bool pacing_holds(struct dispatch *dispatch, const struct work *work, msec now)
 {
 	if (!work_begins_instance(work))
 		return false;
+	if (fills_workers(work->lane))
+		return true;
 	const struct definition *run = work->queue->process - DUTY_ACTIVATION + DUTY_RUN;
 	const struct waiting *runs = dispatch_queue_find(dispatch, run, work->queue->group);
 	const struct lane *lane = runs != NULL ? lane_of_runs(work->lane, runs) : NULL;

@@ -105,6 +105,24 @@ static void the_backlog_of_one_tenant_holds_back_only_that_tenant(void **state)
 	assert_int_equal(next(5000), NEW);
 }
 
+static void one_tenant_does_not_fill_a_worker_with_first_activations(void **state)
+{
+	(void)state;
+	dispatch_set_source(dispatch, (struct dispatch_source){.tenant = tenant_of});
+	for (uint64_t instance = 101; instance <= 200; instance++)
+		ready(instance, FIRST_ACTIVATION, 0);
+	for (uint64_t instance = 101; instance <= 116; instance++)
+		assert_int_equal(next(0), instance);
+	assert_int_equal(next(0), 0);
+	ready(NEW + 1, FIRST_ACTIVATION, 0);
+	assert_int_equal(next(0), NEW + 1);
+	ready(500, FIRST_ACTIVATION + 1, 0);
+	assert_int_equal(next(0), 500);
+	dispatch_close(dispatch, (struct call_id){101, FIRST_ACTIVATION, 1});
+	assert_int_equal(next(0), 117);
+	assert_int_equal(next(0), 0);
+}
+
 static void many_runs_of_one_instance_hold_nothing_back(void **state)
 {
 	(void)state;
@@ -149,6 +167,7 @@ int main(void)
 		TEST(begun_and_urgent_instances_pass),
 		TEST(free_slots_are_left_to_urgent_and_old_calls),
 		TEST(the_backlog_of_one_tenant_holds_back_only_that_tenant),
+		TEST(one_tenant_does_not_fill_a_worker_with_first_activations),
 		TEST(many_runs_of_one_instance_hold_nothing_back),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
