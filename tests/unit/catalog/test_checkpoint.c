@@ -388,7 +388,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 	const char *tables = "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'guard_*'"
 	                     " AND name NOT IN ('call_queue', 'call_lane', 'call_entry', 'call_indexing',"
 	                     " 'call_share', 'task_request')"; /* each server's own */
-	assert_int_equal(outside_number(fixture, tables), 98);
+	assert_int_equal(outside_number(fixture, tables), 101);
 }
 
 static void hash_does_not_depend_on_how_rows_came_there(void **state)
