@@ -15,8 +15,8 @@
 
 #define BACKLOG_INSTANCES 64
 #define BACKLOG_AGE_MS 5000
-#define BEGINNING_MIN \
-	16 /* A worker with fewer slots counts as having this many, so that its polls still carry batches. */
+/* A worker with fewer slots counts as having this many, so that its polls still carry batches. */
+#define BEGINNING_MIN 16
 
 bool work_begins_instance(const struct work *work)
 {

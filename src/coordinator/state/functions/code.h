@@ -79,9 +79,9 @@ uint32_t call_retries_left(const struct call *call);
 struct text *code_call_input(const struct call *call);
 /* Why the last attempt of an activation got nowhere, or NULL. Appends the details to `message`. */
 const char *code_obstacle(const struct call *activation, struct buffer *message);
-/* Whether the call's last attempt could not decode a value. This holds for one call of an instance at a time. */
 /* Whether it is an activation that only asks if the arguments are valid. The worker must start no run within it. */
 bool code_call_is_probe(const struct call *call);
+/* Whether the call's last attempt could not decode a value. This holds for one call of an instance at a time. */
 bool code_call_is_unreadable(const struct call *call);
 
 /* Appends a page of the journal as JSON. ERR_NOT_FOUND or ERR_INVALID for the client; other errors end the node. */

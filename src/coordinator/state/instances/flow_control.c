@@ -2,7 +2,7 @@
  * all the unfinished instances with that value. The last of them takes the arguments of a debounced start if it has not
  * begun, and otherwise makes the workflow busy.
  *
- * A replacement cancels nothing until a worker has accepted its arguments, which a probe finds out (code_activations.c). It
+ * A replacement cancels nothing until a worker has accepted its arguments, which a probe finds out (code_first.c). It
  * then waits in the queue until the cancelled instances have ended. */
 #include "coordinator/state/instances/flow_control.h"
 
