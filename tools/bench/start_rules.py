@@ -9,14 +9,13 @@ real, but this script opens their waits through the workers' protocol, which is 
 from __future__ import annotations
 
 import argparse
-import asyncio
 import contextlib
 import functools
 import json
+import multiprocessing
 import statistics
 import time
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import clusterd
@@ -31,17 +30,23 @@ async def sync(ctx: clusterd.Context, tenant: str) -> None:
     await ctx.run("work", lambda: time.sleep(0.005))
 
 
-@contextlib.contextmanager
-def serving(client: clusterd.Client, limits: dict[str, Any]) -> Iterator[None]:
+def worker_of(client: clusterd.Client, limits: dict[str, Any]) -> clusterd.Worker:
     worker = clusterd.Worker(client)
     worker.workflow(limit_by="tenant", **limits)(sync)
-    worker.register()
-    with ThreadPoolExecutor() as pool:
-        pool.submit(asyncio.run, worker.serve())
-        try:
-            yield
-        finally:
-            worker.stop()
+    return worker
+
+
+@contextlib.contextmanager
+def serving(client: clusterd.Client, limits: dict[str, Any]) -> Iterator[None]:
+    """The worker has its own process. In this one, the timed client would wait for the interpreter's lock."""
+    worker_of(client, limits).register()
+    process = multiprocessing.get_context("fork").Process(target=lambda: worker_of(client, limits).run())
+    process.start()
+    try:
+        yield
+    finally:
+        process.terminate()
+        process.join()
 
 
 def milliseconds(action: Callable[[], object]) -> float:
