@@ -4,8 +4,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/shell_word.h"
-
-#include <ctype.h>
+#include "lang/literal.h"
 
 /* Bash ignores how a subshell ends in <(…), >(…), an argument's $(…) and a bare `wait`. So a subshell that `-e` is
  * about to end signals the script first, which is before its reader sees the end of its output. The code 141 is exempt,
@@ -26,7 +25,7 @@ static const char as_file[] = "exec \"$BASH\" -euo pipefail /dev/fd/253 \"${@:2}
 
 static bool is_word_byte(char byte)
 {
-	return isalnum((unsigned char)byte) || byte == '_' || byte == '-';
+	return literal_is_word(byte) || byte == '-';
 }
 
 /* Only a script that has the word `wait` pays for the trap that tracks its jobs. */
