@@ -14,7 +14,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#define PAGE_SIZE 4096
 #define BUSY_TIMEOUT_MS 100 /* for the short locks of readers that recover or begin */
 #define WAL_HEADER_SIZE 32
 #define WAL_FRAME_HEADER_SIZE 24
@@ -23,8 +22,6 @@
 
 #define STRING_(x) #x
 #define STRING(x) STRING_(x)
-
-#define SET_APPLICATION_ID "PRAGMA application_id = " STRING(SCHEMA_APPLICATION_ID)
 
 /* --- opening ------------------------------------------------------------------------------------------------------ */
 
@@ -60,7 +57,7 @@ static int find_version(struct catalog *catalog, int64_t *ret_version)
 		result = ask_number(catalog, "SELECT count(*) FROM sqlite_schema", &objects);
 	if (result != 0)
 		return result;
-	if (objects == 0 && application == 0) {
+	if ((objects == 0 && application == 0) || application == SCHEMA_TEMPLATE_ID) {
 		*ret_version = 0;
 		return 0;
 	}
@@ -81,15 +78,33 @@ static int find_version(struct catalog *catalog, int64_t *ret_version)
 	return 0;
 }
 
+/* Replaces the content of the file, in a transaction of its own. */
+static int copy_template(struct catalog *catalog)
+{
+	sqlite3 *source;
+	sqlite3_int64 size = (sqlite3_int64)schema_template_size;
+	int code = sqlite3_open(":memory:", &source);
+	if (code == SQLITE_OK)
+		code = sqlite3_deserialize(source, "main", (unsigned char *)(uintptr_t)schema_template, size, size,
+		                           SQLITE_DESERIALIZE_READONLY);
+	if (code == SQLITE_OK) {
+		sqlite3_backup *copy = sqlite3_backup_init(catalog->database, "main", source, "main");
+		code = copy != nullptr ? sqlite3_backup_step(copy, -1) : sqlite3_errcode(catalog->database);
+		sqlite3_backup_finish(copy);
+	}
+	sqlite3_close(source);
+	return code == SQLITE_DONE ? 0 : catalog_failure(catalog, code, "migrate");
+}
+
 static int migrate(struct catalog *catalog, int64_t version)
 {
 	if (version == CATALOG_SCHEMA_VERSION)
 		return 0;
-	int result = run(catalog, "BEGIN IMMEDIATE", "migrate");
+	int result = version == 0 ? copy_template(catalog) : 0;
+	if (result == 0)
+		result = run(catalog, "BEGIN IMMEDIATE", "migrate");
 	if (result == 0 && version == 0)
-		result = run(catalog, SET_APPLICATION_ID, "migrate");
-	if (result == 0 && version == 0)
-		result = run(catalog, schema_current, "migrate");
+		result = run(catalog, SCHEMA_SET_ID(SCHEMA_APPLICATION_ID), "migrate");
 	while (result == 0 && version != 0 && version < CATALOG_SCHEMA_VERSION)
 		result = run(catalog, schema_migration((int)++version), "migrate");
 	int code = result == 0 && !catalog->is_scratch ? guard_install(catalog->database) : SQLITE_OK;
@@ -195,7 +210,7 @@ static int set_up(struct catalog *catalog)
 	if (result == 0)
 		result = find_version(catalog, &version);
 	if (result == 0 && version == 0) /* an empty file takes these on, no other does */
-		result = run(catalog, "PRAGMA page_size = " STRING(PAGE_SIZE) "; PRAGMA auto_vacuum = INCREMENTAL", "set up");
+		result = run(catalog, SCHEMA_FILE_FORMAT, "set up");
 	if (result == 0)
 		result = use_wal(catalog);
 	if (result == 0 && !catalog->is_scratch)

@@ -46,7 +46,6 @@ static void new_file_has_the_documented_form(void **state)
 	                 CATALOG_SCHEMA_VERSION);
 }
 
-/* The public tables have these columns, in this order; more may follow. */
 static void new_file_has_the_same_schema_as_a_migrated_one(void **state)
 {
 	struct fixture *created = *state, migrated = {.path = mem_format("%s/old.db", created->directory)};
@@ -67,6 +66,24 @@ static void new_file_has_the_same_schema_as_a_migrated_one(void **state)
 	mem_free(found);
 }
 
+static void creation_that_stopped_after_the_template_is_repeated(void **state)
+{
+	struct fixture *other = *state, stopped = {.path = mem_format("%s/stopped.db", other->directory)};
+	FILE *file = fopen(stopped.path, "we");
+	assert_int_equal(fwrite(schema_template, schema_template_size, 1, file), 1);
+	assert_int_equal(fclose(file), 0);
+	reopen(&stopped);
+	new_file_has_the_documented_form(&(void *){&stopped});
+	assert_int_equal(outside_number(&stopped, "SELECT count(*) FROM sqlite_schema"),
+	                 outside_number(other, "SELECT count(*) FROM sqlite_schema"));
+	char *verdict = outside_text(&stopped, "PRAGMA integrity_check");
+	assert_string_equal(verdict, "ok");
+	mem_free(verdict);
+	catalog_close(stopped.catalog);
+	mem_free(stopped.path);
+}
+
+/* The public tables have these columns, in this order; more may follow. */
 static void tables_begin_with_the_promised_columns(void **state)
 {
 	static const char *const promises[][2] = {
@@ -320,6 +337,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(new_file_has_the_documented_form),
 		TEST(new_file_has_the_same_schema_as_a_migrated_one),
+		TEST(creation_that_stopped_after_the_template_is_repeated),
 		TEST(tables_begin_with_the_promised_columns),
 		TEST(what_was_committed_is_there_after_opening_again),
 		TEST(what_was_not_committed_is_gone),
