@@ -14,6 +14,9 @@ import { membersOf } from "./packed.js";
 import { generatedKey, route, withQuery, type Transport } from "./transport.js";
 import { encode, pack } from "./values.js";
 
+/** The most instances that a node takes in one page. It ends a slow page early. */
+const PAGE_SIZE = 1000;
+
 const BATCH_STARTS = 1000;
 const BATCH_CHARACTERS = 1 << 20; // After which a request takes no further start.
 
@@ -78,7 +81,7 @@ export async function bulk(
   const count = { method: "GET", path: withQuery("/v1/instance-counts", { ...query, action }) };
   let after: string | undefined = (await transport.request<{ cursor: string }>(count)).cursor;
   do {
-    const path = withQuery(route`/v1/bulk/${action}`, { ...query, after });
+    const path = withQuery(route`/v1/bulk/${action}`, { ...query, after, limit: PAGE_SIZE });
     const page = await transport.write<Page>({ method: "POST", path, body, headers });
     for (const { id, fork, warning } of page.done) {
       result.done.push(id);

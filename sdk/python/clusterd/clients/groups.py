@@ -22,6 +22,7 @@ FILTERS = (
     "phase", "forked_from", "build",
 )
 TEXT_FILTERS = ("workflow", "state", "error", "waiting", "queue", "key", "key_prefix", "phase", "build")
+BULK_PAGE = 1000  # This is the most that a node takes. It ends a slow page early.
 
 
 @dataclasses.dataclass
@@ -142,7 +143,7 @@ class Groups(Base):
         after = self.transport.request("GET", with_query("/v1/instance-counts", **parameters, action=action))["cursor"]
         result = BulkResult()
         while True:
-            path = with_query(f"/v1/bulk/{quote(action)}", **parameters, after=after)
+            path = with_query(f"/v1/bulk/{quote(action)}", **parameters, after=after, limit=BULK_PAGE)
             page = self.transport.write("POST", path, body, headers)
             result.done += [pass_on_warning(each)["id"] for each in page["done"]]
             result.skipped += page["skipped"]
