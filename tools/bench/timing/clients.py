@@ -6,6 +6,7 @@ MEMORY are those of a program that the driver has run, or else 0.
 """
 
 import ast
+import base64
 import json
 import os
 import select
@@ -17,10 +18,11 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from .processes import TIMEOUT_SECONDS, Failure, Meter, start, stop
-from .site import DRIVERS, Site
+from .row import Caller
+from .site import DRIVERS, ROOT, Site
 
 DRIVER_OF = {"clusterctl": "native", "slurm": "native", "c": "native", "http": "python", "python": "python",
-             "typescript": "typescript", "web": "web"}
+             "async": "python", "typescript": "typescript", "web": "web"}
 
 
 @dataclass(frozen=True)
@@ -32,25 +34,42 @@ class Reply:
 
 
 class Clients:
-    """The clients of one site."""
+    """The clients of one site that call as one kind of caller."""
 
-    def __init__(self, stack: ExitStack, site: Site) -> None:
+    def __init__(self, stack: ExitStack, site: Site, caller: Caller) -> None:
         self.stack = stack
         self.site = site
         self.drivers: dict[str, subprocess.Popen[bytes]] = {}
+        self.environment = dict(site.environment)
+        self.python: str | Path = sys.executable
+        if caller == "scoped":
+            scope = "--role app --workflows Echo,Await --keys many/"
+            token = site.shell(f"clusterctl token create scoped {scope}")
+            # The node's Unix socket would give all rights.
+            self.environment |= {"CLUSTERD_TOKEN": token, "BENCH_TOKEN": token,
+                                 "CLUSTERD_ADDRESS": site.shell("head -n 1 data/endpoint")}
+        if caller == "encrypted":
+            self.environment["BENCH_KEY"] = base64.b64encode(site.random.randbytes(32)).decode()
+            self.python = ROOT / "build/python/bin/python3"  # It has the package cryptography.
 
     def connect(self, interface: str) -> None:
         """Starts the drivers that the interface and its baselines need, and waits until they answer."""
         for name in {"native", DRIVER_OF[interface]} - self.drivers.keys():
-            self.drivers[name] = start(self.stack, self.command(name), self.site.directory, self.site.environment,
+            self.drivers[name] = start(self.stack, self.command(name), self.site.directory, self.environment,
                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE)
             self.ask(name, ["sqlite", "SELECT 1", "1"])
+            if "BENCH_KEY" in self.environment and name != "native":
+                worker = DRIVERS / ("encrypted.py" if name == "python" else "encrypted.mjs")
+                command = [self.command(name)[0], worker]
+                self.site.shell(shlex.join(["env", f"BENCH_KEY={self.environment['BENCH_KEY']}", *map(str, command),
+                                            "register"]))
+                start(self.stack, command, self.site.directory, self.environment)
 
-    def call(self, interface: str, text: str) -> Reply:
+    def call(self, interface: str, text: str, directory: str) -> Reply:
         """Makes the call that a row's text describes."""
         match interface:
             case "clusterctl":
-                words = ["run", "clusterctl", *shlex.split(text)]
+                words = ["run", *(["env", "-C", directory] if directory else []), "clusterctl", *shlex.split(text)]
             case "slurm":
                 words = ["run", *shlex.split(text)]
             case "c":
@@ -59,8 +78,10 @@ class Clients:
                 words = ["http", *text.split(" ", 2)]
             case "python" | "typescript":
                 words = ["sdk", sdk_call(text)]
+            case "async":
+                words = ["async", sdk_call(text)]
             case _:
-                words = ["page", text]
+                words = ["page", *text.split(" > ")]
         return self.ask(DRIVER_OF[interface], words)
 
     def sqlite(self, interface: str, statements: str, times: int) -> Reply:
@@ -98,7 +119,7 @@ class Clients:
             case "native":
                 return [self.site.programs.native]
             case "python":
-                return [sys.executable, DRIVERS / "python.py"]
+                return [self.python, DRIVERS / "python.py"]
             case _:
                 return ["node", os.fspath(DRIVERS / f"{name}.mjs")]
 

@@ -23,10 +23,23 @@ workflow Copier(input: File) -> File { Copy(input) }
 job once { parameters = {note: Text}  exec = ["/bin/echo", note] }
 """
 
+MORE_DEFINITIONS = """
+process InC(text: Text) -> {text: Text}
+process Mirror(n: Number) -> {n: Number} { pool = ["sed", "-un", "s/\\"input\\":/\\"output\\":/p"] }
+process Cached(n: Number) -> Number { exec = ["/bin/echo", n]  cache = 1d }
+workflow OneInC(text: Text) -> Text { InC(text).text }
+workflow FanInC(items: [Number]) -> [Text] { each item in items { InC(f"item {item}").text } }
+workflow Pooled(items: [Number]) -> [Number] { each item in items { Mirror(item).n } }
+workflow Reusing(items: [Number]) -> [Number] { each item in items { Cached(item) } }
+workflow Hook(request: Json) -> Json { request }
+"""
+
 
 def create(site: Site) -> None:
     (site.directory / "definitions.flow").write_text(DEFINITIONS)
     site.api("POST", "/v1/definitions", DEFINITIONS)
+    site.api("POST", "/v1/definitions", MORE_DEFINITIONS)
+    site.background(site.programs.native, "InC")
     for part in instances, long_instances, keys, jobs, names:
         part(site)
 

@@ -9,6 +9,7 @@ import sys
 import tempfile
 import time
 from contextlib import ExitStack
+from functools import cache
 from pathlib import Path
 
 from . import history
@@ -16,8 +17,8 @@ from .clients import Clients
 from .measure import measure
 from .processes import Failure
 from .report import Result, marks, table
-from .row import INTERFACES, Row
-from .rows import ROWS
+from .row import INTERFACES, Caller, Row
+from .rows import ROWS, WRITES
 from .site import Programs, Site, install
 
 SCALES = {"small": 1, "usual": 10, "large": 100}
@@ -45,33 +46,37 @@ def leave_network() -> None:
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
 
 
-def prepare(stack: ExitStack, options: argparse.Namespace, typescript: bool) -> list[Clients]:
+def prepare(stack: ExitStack, options: argparse.Namespace, typescript: bool) -> list[Site]:
     build = options.build.resolve()
     programs = Programs(build / "src/daemon/clusterd", build / "tools/clusterctl/clusterctl",
                         build / "tools/bench/bench-native", build / "tools/bench/bench-sqlite")
     parent = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="features-")))
     parent.chmod(0o755)
     install(programs, parent, typescript)
-    all_clients = []
+    sites = []
     for scale in sorted({SCALES[size] for size in options.sizes}):
         site = Site(stack, programs, parent, scale, options.seed)
         site.start_workers(typescript)
         history.create(site)
         print(f"scale {scale}: node {site.node.pid} in {site.directory}", file=sys.stderr)
-        all_clients.append(Clients(stack, site))
-    return all_clients
+        sites.append(site)
+    return sites
 
 
-def run(selected: list[tuple[Row, str]], all_clients: list[Clients], repeats: int) -> list[Result]:
-    """The web UI's pages come first, so that the browsers can end before they disturb the other rows."""
+def run(selected: list[tuple[Row, str]], sites: list[Site], repeats: int) -> list[Result]:
+    """The web UI comes first among the reads and among the writes, so that the browsers end before other rows run."""
+    @cache
+    def clients_of(caller: Caller) -> list[Clients]:
+        return [Clients(site.stack, site, caller) for site in sites]
+
     results = []
-    for row, interface in sorted(selected, key=lambda pair: pair[1] != "web"):
+    for row, interface in sorted(selected, key=lambda pair: (pair[0] in WRITES, pair[1] != "web")):
         if interface != "web":
-            for clients in all_clients:
+            for clients in clients_of("admin"):
                 clients.close("web")
         began = time.monotonic()
         try:
-            results.append(measure(row, interface, all_clients, repeats))
+            results.append(measure(row, interface, clients_of(row.caller), repeats))
             print(f"{row.name}, {interface}: {time.monotonic() - began:.1f} s", file=sys.stderr)
         except (Failure, subprocess.TimeoutExpired) as failure:
             print(f"FAILED {row.name}, {interface}: {failure}", flush=True)
@@ -91,8 +96,8 @@ def main() -> int:
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     leave_network()
     with ExitStack() as stack:
-        all_clients = prepare(stack, options, any(interface == "typescript" for _, interface in selected))
-        results = run(selected, all_clients, options.repeats)
+        sites = prepare(stack, options, any(interface == "typescript" for _, interface in selected))
+        results = run(selected, sites, options.repeats)
         print(table(results))
         marked = sum(bool(marks(result)) for result in results)
         print(f"\n{len(results)} rows, {marked} marked, {len(selected) - len(results)} failed, seed {options.seed}, "

@@ -52,7 +52,7 @@ def sample(row: Row, interface: str, clients: Clients) -> Sample:
         variables["it"] = site.shell(fill(row.before))
     call = fill(row.calls()[interface])
     node = Meter(site.node.pid)
-    reply = clients.call(interface, call)
+    reply = clients.call(interface, call, fill(row.directory))
     node_cpu, node_memory = node.cpu(), node.memory()
 
     evidence = site.shell(fill(row.check.after)) if row.check.after else reply.output

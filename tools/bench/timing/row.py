@@ -11,9 +11,13 @@ All texts of a row are templates. They can use the variables of `Site.variables`
 """
 
 from dataclasses import KW_ONLY, dataclass
+from typing import Literal
 
-INTERFACES = ("clusterctl", "slurm", "http", "python", "typescript", "c", "web")
+INTERFACES = ("clusterctl", "slurm", "http", "python", "async", "typescript", "c", "web")
 RECORD_BYTES = 200
+
+# A client has all rights, or a token with a scope, or all rights and a codec.
+type Caller = Literal["admin", "scoped", "encrypted"]
 
 
 @dataclass(frozen=True)
@@ -85,17 +89,21 @@ class Row:
     _: KW_ONLY
     unit: int = 1
     linear: bool = False  # The work grows with the scale. Otherwise only the cluster's history does.
+    caller: Caller = "admin"
     before: str = ""  # A shell command that prepares each call, and is not timed.
     cleanup: str = ""  # A shell command that follows the check.
+    directory: str = ""  # The working directory of clusterctl, if it is not that of the site.
     clusterctl: str = ""  # The arguments. A last word <FILE is the standard input.
     slurm: str = ""  # The whole command.
     http: str = ""  # METHOD PATH [BODY | <FILE]. The method PAGES reads all pages of a list.
-    sdk: str = ""  # A call of a method of Python's client, with literal arguments. It serves both SDKs.
+    sdk: str = ""  # A call of a method of Python's client, with literal arguments. It serves all SDK clients.
+    kit: str = ""  # A call of a function of drivers/kit.py and drivers/kit.mjs.
     typescript: str = ""  # The same, where TypeScript's arguments differ.
     c: str = ""  # An operation of drivers/native.c, and its arguments.
-    web: str = ""  # The address of a page, after the #.
+    web: str = ""  # The address of a page, after the #. Steps follow it, each after " > ", as drivers/web.mjs explains.
 
     def calls(self) -> dict[str, str]:
         """Returns the text of each interface that has the feature."""
-        texts = (self.clusterctl, self.slurm, self.http, self.sdk, self.typescript or self.sdk, self.c, self.web)
+        python = self.sdk or (self.kit and f"kit.{self.kit}")
+        texts = (self.clusterctl, self.slurm, self.http, python, self.sdk, self.typescript or python, self.c, self.web)
         return {interface: text for interface, text in zip(INTERFACES, texts, strict=True) if text}

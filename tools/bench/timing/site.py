@@ -1,4 +1,4 @@
-"""A site is what one scale runs on: a node, a worker of each SDK, the baseline's server, and a directory for files."""
+"""A site is what one scale runs on: a node, its workers, the baseline's server, and a directory for files."""
 
 import http.client
 import json
@@ -36,12 +36,13 @@ class Site:
         self.random = random.Random(f"{seed}/{scale}")
         self.directory = parent / str(scale)
         self.directory.mkdir()
-        self.variables: dict[str, object] = {"scale": scale, "directory": self.directory}
+        self.variables: dict[str, object] = {"scale": scale, "directory": self.directory, "python": sys.executable,
+                                             "sdk": ROOT / "sdk/python"}
         self.environment = {
             "PATH": f"{parent}/bin:{os.environ['PATH']}", "HOME": str(self.directory), "LANG": "C.UTF-8",
             "TMPDIR": str(self.directory), "CLUSTERD_DATA_DIR": str(self.directory / "data"),
             "PYTHONPATH": str(ROOT / "sdk/python"), "PYTHONPYCACHEPREFIX": str(parent / "pycache"),
-            "NODE_PATH": str(parent / "node_modules"),
+            "NODE_PATH": str(parent / "node_modules"), "CLUSTERD_PROGRAM": str(programs.clusterd),
         }
         self.start_baseline()
         self.start_node()

@@ -1,10 +1,12 @@
 /*
  * Makes the calls of the C library for tools/bench/features, and runs its commands. A command inherits the peak memory
  * of its parent, so that parent is a small program. clients.py describes the requests and replies.
+ * With the name of a process as its argument, the program is instead a worker that returns the arguments of each call.
  */
 #include <arpa/inet.h>
 #include <clusterd.h>
 #include <clusterd_rpc.h>
+#include <clusterd_streams.h>
 #include <clusterd_workflows.h>
 #include <err.h>
 #include <fcntl.h>
@@ -23,6 +25,7 @@
 #include <unistd.h>
 
 enum { TIMEOUT_MS = 170'000, WORDS_MAX = 64 };
+#define END TIMEOUT_MS, &error
 
 static struct clusterd_client *client;
 static struct clusterd_error error;
@@ -149,6 +152,120 @@ static int watch(char **words)
 	return 0;
 }
 
+static void print_row(void *left, const struct clusterd_catalog_change *change, const struct clusterd_error *failure)
+{
+	if (change && change->row)
+		fprintf(output, "%.*s\n", (int)change->row_size, change->row);
+	*(int64_t *)left = failure ? 0 : *(int64_t *)left - 1;
+}
+
+static int catalog_watch(char **words)
+{
+	int64_t left = (int64_t)number(words[1]);
+	struct clusterd_catalog_watch_options options = CLUSTERD_CATALOG_WATCH_OPTIONS;
+	options.tables = (const char *[]){words[0]};
+	options.table_count = 1;
+	options.told = print_row;
+	options.context = &left;
+	struct clusterd_catalog_watch *created = clusterd_catalog_watch_create(client, &options);
+	while (left > 0)
+		clusterd_client_poll(client, 1000);
+	clusterd_catalog_watch_destroy(created);
+	return 0;
+}
+
+static void print_message(void *, const struct clusterd_message *message)
+{
+	fwrite(message->data, 1, message->size, output);
+	fputc('\n', output);
+}
+
+static void note_end(void *ended, const struct clusterd_subscriber_news *news)
+{
+	*(bool *)ended |= news->event == CLUSTERD_SUBSCRIBER_FAILED ||
+	                  (news->event == CLUSTERD_SUBSCRIBER_FRONTIER && news->from == CLUSTERD_TIME_END);
+}
+
+/* Reads a stream until it ends. With a second word, it reads the state of a collection. */
+static int subscribe(char **words)
+{
+	bool ended = false;
+	struct clusterd_subscriber *subscriber;
+	struct clusterd_subscriber_options options = CLUSTERD_SUBSCRIBER_OPTIONS;
+	options.topic = words[0];
+	options.collection = *words[1] != '\0';
+	options.wanted = options.collection ? CLUSTERD_STATE : CLUSTERD_STATE_AND_CHANGES;
+	options.came = print_message;
+	options.told = note_end;
+	options.context = &ended;
+	if (clusterd_subscriber_create(client, &options, &subscriber, &error))
+		return -1;
+	while (!ended)
+		clusterd_client_poll(client, 1000);
+	clusterd_subscriber_destroy(subscriber);
+	return 0;
+}
+
+/* Sends a line as an epoch of the stream, or adds it to the collection if there is one. */
+static int publish_line(struct clusterd_publisher *publisher, struct clusterd_collection *collection, uint64_t epoch,
+                        const char *line)
+{
+	size_t size = strcspn(line, "\n");
+	if (collection)
+		return clusterd_collection_change(collection, line, size, 1, &error);
+	int code;
+	while ((code = clusterd_publisher_send(publisher, epoch, line, size, &error)) == CLUSTERD_ERR_BUSY) {
+		if (clusterd_publisher_wait(publisher, END))
+			return -1;
+	}
+	return code || clusterd_publisher_advance(publisher, epoch + 1, &error);
+}
+
+/* Publishes the lines of a file to one subscriber. With a third word, they are the items of a collection. */
+static int publish(char **words)
+{
+	struct clusterd_publisher *publisher = nullptr;
+	struct clusterd_collection *collection = nullptr;
+	struct clusterd_publisher_options options = CLUSTERD_PUBLISHER_OPTIONS;
+	options.topic = words[0];
+	if (*words[2] ? clusterd_collection_create(client, &options, false, 0, &collection, &error)
+	              : clusterd_publisher_create(client, &options, &publisher, &error))
+		return -1;
+	publisher = collection ? clusterd_collection_publisher(collection) : publisher;
+	for (struct clusterd_publisher_figures figures = CLUSTERD_PUBLISHER_FIGURES; figures.subscribers == 0;) {
+		clusterd_client_poll(client, 1000);
+		clusterd_publisher_figures(publisher, &figures);
+	}
+	FILE *input = fopen(words[1], "re");
+	if (!input)
+		err(1, "cannot read %s", words[1]);
+	char line[128];
+	int code = 0;
+	for (uint64_t epoch = 0; code == 0 && fgets(line, sizeof line, input); epoch++)
+		code = publish_line(publisher, collection, epoch, line);
+	fclose(input);
+	code = code || (collection && clusterd_collection_commit(collection, &(uint64_t){}, &error)) ||
+	       clusterd_publisher_finish(publisher, END);
+	if (collection)
+		clusterd_collection_destroy(collection);
+	else
+		clusterd_publisher_destroy(publisher);
+	return code;
+}
+
+static int service_call(char **words)
+{
+	char *text;
+	struct clusterd_binding *binding;
+	struct clusterd_binding_options options = CLUSTERD_BINDING_OPTIONS;
+	options.topic = words[0];
+	if (clusterd_service_bind(client, &options, &binding, &error))
+		return -1;
+	int code = clusterd_service_call(binding, words[1], strlen(words[1]), &text, &(size_t){}, END);
+	clusterd_binding_destroy(binding);
+	return print_text(code, &text);
+}
+
 static int transaction(char **words)
 {
 	struct clusterd_transaction *writes = clusterd_transaction_create();
@@ -192,7 +309,6 @@ static int run_job(char **words)
 }
 
 /* Each row has the name of an operation, and the expression that performs it with the words `w`. */
-#define END TIMEOUT_MS, &error
 #define OPERATIONS(X)                                                                                 \
 	X(run, run(w))                                                                                \
 	X(sqlite, sqlite(w))                                                                          \
@@ -201,6 +317,10 @@ static int run_job(char **words)
 	X(key_delete, clusterd_key_delete(client, w[0], CLUSTERD_ALWAYS, &id, END))                   \
 	X(key_list, key_list(w))                                                                      \
 	X(watch, watch(w))                                                                            \
+	X(catalog_watch, catalog_watch(w))                                                            \
+	X(subscribe, subscribe(w))                                                                    \
+	X(publish, publish(w))                                                                        \
+	X(service_call, service_call(w))                                                              \
 	X(transaction, transaction(w))                                                                \
 	X(lease_grant, clusterd_lease_grant(client, 3'600'000, w[0], &id, END))                       \
 	X(lease_keep, clusterd_lease_keep(client, number(w[0]), END))                                 \
@@ -259,7 +379,7 @@ static void serve(char *request)
 	double began = now();
 	int code = perform(words[0], words + 1);
 	double seconds = now() - began;
-	fputs(error.text, output);
+	fputs(code != 0 ? error.text : "", output);
 	fflush(output);
 	off_t size = lseek(fileno(output), 0, SEEK_END);
 	double cpu = (double)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) +
@@ -272,7 +392,28 @@ static void serve(char *request)
 	fclose(output);
 }
 
-int main(void)
+static void return_arguments(void *, struct clusterd_call *call)
+{
+	size_t size;
+	const char *arguments = clusterd_call_arguments(call, &size);
+	clusterd_call_complete(call, arguments, size);
+}
+
+[[noreturn]] static void work(const char *process)
+{
+	struct clusterd_worker *worker;
+	struct clusterd_worker_options options = CLUSTERD_WORKER_OPTIONS;
+	options.offers = &(struct clusterd_offer){.process = process};
+	options.offer_count = 1;
+	options.credit = 64;
+	options.called = return_arguments;
+	if (clusterd_worker_create(client, &options, &worker, &error))
+		errx(1, "%s", error.text);
+	for (;;)
+		clusterd_client_poll(client, 1000);
+}
+
+int main(int count, char **words)
 {
 	const char *port = getenv("BENCH_SQLITE_PORT");
 	if (!port)
@@ -284,9 +425,13 @@ int main(void)
 	    setsockopt(baseline, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)))
 		err(1, "cannot connect to the baseline");
 	struct clusterd_client_options options = CLUSTERD_CLIENT_OPTIONS;
-	options.addresses = "data/clusterd.sock";
+	const char *remote = getenv("CLUSTERD_ADDRESS");
+	options.addresses = remote ? remote : "data/clusterd.sock";
+	options.token = getenv("CLUSTERD_TOKEN");
 	if (clusterd_client_create(&options, &client, &error) || clusterd_client_connect(client, END))
 		errx(1, "%s", error.text);
+	if (count > 1)
+		work(words[1]);
 	char *request = nullptr;
 	for (size_t room = 0; getdelim(&request, &room, '\0', stdin) > 0;)
 		serve(request);

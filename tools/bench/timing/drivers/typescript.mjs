@@ -4,8 +4,8 @@ import { createRequire } from "node:module";
 import { json } from "node:stream/consumers";
 import { serve } from "./serve.mjs";
 
-const { Client } = createRequire(import.meta.url)("clusterd");
-const client = new Client();
+const { Client, Encryption } = createRequire(import.meta.url)("clusterd");
+const client = new Client({ codec: process.env.BENCH_KEY && new Encryption(process.env.BENCH_KEY) });
 
 const RENAMED = {
   run_jobs: "jobs.run",
@@ -23,6 +23,8 @@ const RENAMED = {
 };
 const TAKE_A_CALLBACK = ["lock", "lease", "campaign"];
 
+let kit;
+
 const camel = (name) => name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
 
 async function sdk(method, values, { take = Infinity, ...options }) {
@@ -30,7 +32,7 @@ async function sdk(method, values, { take = Infinity, ...options }) {
   if (TAKE_A_CALLBACK.includes(name)) values.push(() => "held");
   const named = Object.entries(options).map(([option, value]) => [camel(option), value]);
   if (named.length > 0) values.push(Object.fromEntries(named));
-  const result = await (part ? client[part] : client)[name](...values);
+  const result = await (part === "kit" ? kit : part ? client[part] : client)[name](...values);
   if (!result?.[Symbol.asyncIterator]) return result;
   const items = [];
   for await (const item of result) if (items.push(item) >= take) break;
@@ -55,6 +57,7 @@ function readable(key, value) {
 
 await serve(async (kind, text, times) => {
   const call = kind === "sdk" && JSON.parse(text);
+  if (call && call[0].startsWith("kit.")) kit = await import("./kit.mjs");
   const began = performance.now();
   const result = await (call ? sdk(...call) : sqlite(text, Number(times)));
   return { seconds: (performance.now() - began) / 1000, output: JSON.stringify(result ?? null, readable) };

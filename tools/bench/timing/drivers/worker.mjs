@@ -2,11 +2,11 @@
 import { createRequire } from "node:module";
 
 const { Worker } = createRequire(import.meta.url)("clusterd");
-const worker = new Worker({ concurrency: 64 });
+export const worker = new Worker({ concurrency: 64 });
 
 worker.task("TsLength", async ({ text }) => text.length);
 
-worker.workflow("TsChain", async (ctx, { n }) => {
+export const chain = worker.workflow("TsChain", async (ctx, { n }) => {
   for (let i = 0; i < n; i++) await ctx.run("step", () => "link");
   ctx.publish("progress", "published");
   return `chained ${n}`;
@@ -25,4 +25,4 @@ worker.workflow("TsAnswer", async (ctx) => {
   request.reply(`answered ${request.value.length}`);
 });
 
-await (process.argv[2] === "register" ? worker.declare() : worker.run());
+if (import.meta.main) await (process.argv[2] === "register" ? worker.declare() : worker.run());

@@ -1,8 +1,10 @@
 """The table of rows. Those that only read come first, so that they see the history as it was generated."""
 
-from . import cluster, coordination, data, jobs, workflows
+from . import buttons, callers, cluster, coordination, data, jobs, workflows
 
-ROWS = [
-    *workflows.READS, *jobs.READS, *coordination.READS, *cluster.READS, *data.READS,
-    *workflows.WRITES, *jobs.WRITES, *coordination.WRITES, *cluster.WRITES, *data.WRITES,
+READS = [*workflows.READS, *jobs.READS, *coordination.READS, *cluster.READS, *data.READS, *callers.READS]
+WRITES = [
+    *buttons.WRITES, *workflows.WRITES, *callers.WRITES, *jobs.WRITES, *coordination.WRITES, *cluster.WRITES,
+    *data.WRITES,
 ]
+ROWS = READS + WRITES

@@ -37,6 +37,9 @@ READS = [
     Row("sql page", READ, Finds("pi_instance"), web="#/sql"),
     Row("catalog list", READ, Finds("once", "$n"), unit=5, linear=True,
         clusterctl="catalog list job", c="catalog_list job"),
+    Row("catalog watch", READ, Finds("once|array|held", "$n"), unit=5, linear=True,
+        before="clusterctl sql --format csv 'SELECT count(*) FROM job' | tail -n 1 | tr -dc 0-9",
+        clusterctl="catalog watch job --count $it", c="catalog_watch job $it"),
     Row("backups page", READ, Finds("(?i)backup"), web="#/backups"),
 ]
 

@@ -6,6 +6,12 @@ OWN_KEY = "kv WHERE key = '$u'"
 LEASE = "clusterctl lease grant --ttl 1h --owner $u"
 COMMIT = "sqlite3 baseline.db 'INSERT INTO written (body) VALUES (1)'"
 LOCKED = Tool("flock and 2 commits", f"{COMMIT} && flock $u.lock /bin/echo held && {COMMIT}")
+PIPE = Tool("a pipe", "cat $file | cat")
+ITEMS = "(sed s/^/+/ $file; echo .) >$u.items"
+SORTED = Tool("a pipe into sort and uniq", "cat $file | sort | uniq -c")
+# The subscriber's output is complete when the lock is free.
+SUBSCRIBER = "exec 9>$u.out; flock 9; clusterctl {} subscribe $u --wait >&9 2>&1 &"
+RECEIVED = Finds("[a-z]{99}", "$lines", after="flock $u.out cat $u.out")
 
 READS = [
     Row("kv get", READ_VALUE, Finds("stored[a-z]{$n}"), unit=2000, linear=True,
@@ -57,11 +63,20 @@ WRITES = [
     Row("lock a command", LOCKED, Finds("held"), clusterctl="lock $u -- /bin/echo held"),
     Row("election campaign", write(commits="2"), Finds("held"), sdk="campaign('$u', 'me')", c="campaign $u"),
     Row("election of a command", LOCKED, Finds("held"), clusterctl="election campaign $u me -- /bin/echo held"),
-    Row("topic stream", Tool("a pipe", "cat $file | cat"), Finds("[a-z]{99}", "$lines"), unit=100_000, linear=True,
+    Row("topic stream", PIPE, Finds("[a-z]{99}", "$lines"), unit=100_000, linear=True,
         before="clusterctl topic publish $u --subscribers 1 <$file >/dev/null 2>&1 & clusterctl topic lookup $u --wait",
-        clusterctl="topic subscribe $u"),
+        clusterctl="topic subscribe $u", c="subscribe $u"),
+    Row("topic publish", PIPE, RECEIVED, unit=100_000, linear=True, before=SUBSCRIBER.format("topic"),
+        clusterctl="topic publish $u --subscribers 1 <$file", c="publish $u $file"),
+    Row("collection subscribe", SORTED, Finds("[a-z]{99}", "$lines"), unit=10_000, linear=True,
+        before=f"""{ITEMS}; clusterctl collection publish $u --epoch-line . -- sh -c 'cat $u.items; exec sleep 170' \\
+                   >/dev/null 2>&1 & echo $$!; clusterctl collection subscribe $u --wait --want state >/dev/null""",
+        cleanup="kill $it", clusterctl="collection subscribe $u --want state", c="subscribe $u collection"),
+    Row("collection publish", SORTED, RECEIVED, unit=10_000, linear=True,
+        before=f"{ITEMS}; {SUBSCRIBER.format('collection')}",
+        clusterctl="collection publish $u --epoch-line . --subscribers 1 <$u.items", c="publish $u $file collection"),
     Row("service call", Tool("a pipe", "echo $text | cat"), Finds("[a-z]{$n}"), unit=1000, linear=True,
-        clusterctl="""service call announced '"$text"'"""),
+        clusterctl="""service call announced '"$text"'""", c="""service_call announced '"$text"'"""),
     Row("store put", WRITE_VALUE, Finds("[a-z]{$n}", after="clusterctl store get space $u -o jsonl"), unit=1000,
         linear=True, clusterctl="store put space $u $text --level quorum",
         http="POST /v1/rpc/store/put 6:quorum,5:space,12:$u,$n:$text,",

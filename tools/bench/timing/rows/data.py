@@ -19,6 +19,11 @@ RESTIC = "RESTIC_PASSWORD=benchmark restic --repo plain-repository"
 REPOSITORY = f"""[ -e repository ] && exit
     {RESTIC} init && mkdir -m 777 repository && echo benchmark | clusterctl secret put password
     clusterctl backup configure --later --repository $directory/repository --password-secret password"""
+RESTORED = Finds("^[1-9]", after="sqlite3 $u.data/catalog.db 'SELECT count(*) FROM pi_instance'")
+OWN_RESTIC = "RESTIC_PASSWORD=benchmark restic --repo repository --no-lock"
+BACKUP = f"""({REPOSITORY}) >/dev/null; [ -e password ] && exit
+    echo benchmark >password && tar -c -C {VOLUME} . | clusterctl volume import lost data --node bench
+    clusterctl backup run && clusterctl volume delete lost data"""
 
 READS = [
     Row("volume list", READ, Finds("server"), clusterctl="volume list", http="GET /v1/volumes", web="#/volumes"),
@@ -55,6 +60,20 @@ WRITES = [
     Row("compose convert", READ, Finds("job ", "$n"), linear=True,
         before="""seq -f '"s%g":{"image":"box"}' $n | paste -sd, | sed 's/.*/{"name":"a","services":{&}}/' >$u.json""",
         clusterctl="compose convert --offline --json $u.json"),
+    Row("snapshot restore", Tool("openssl sha256, cp and sync", "openssl sha256 $u.saved && cp -r $u.saved* $u.copy && "
+                                 "sync -f $u.copy"), RESTORED, linear=True,
+        before="clusterctl snapshot save $u.saved; mkdir $u.copy",
+        clusterctl="snapshot restore $u.saved --data-dir $u.data"),
     Row("backup run", Tool("restic", f"{RESTIC} backup data/catalog.db"),
         Finds("complete", after="clusterctl backup list"), linear=True, before=REPOSITORY, clusterctl="backup run"),
+    Row("backup list", READ, Finds("complete"), before=BACKUP, clusterctl="backup list"),
+    Row("backup verify", Tool("restic check", f"{OWN_RESTIC} check --read-data"), Finds("verified \\d+ backup"),
+        linear=True, before=BACKUP, clusterctl="backup verify"),
+    Row("backup restore", Tool("restic restore and sync", f"{OWN_RESTIC} restore latest --tag complete --target $u.copy"
+                               " && sync -f $u.copy"), RESTORED, linear=True,
+        before=BACKUP, clusterctl="backup restore --data-dir $u.data --repository repository --password-file password"),
+    Row("backup restore of a volume", Tool("restic dump, tar and sync", f"mkdir $u.copy && {OWN_RESTIC} dump latest "
+        "--tag volume=lost/data.0 /volume.tar | tar -x -C $u.copy && sync -f $u.copy"),
+        Finds("part", "$n", after="clusterctl volume export lost data | tar -t"), unit=10, linear=True, before=BACKUP,
+        cleanup="clusterctl volume delete lost data", clusterctl="backup restore --volume lost/data"),
 ]

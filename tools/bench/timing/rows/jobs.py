@@ -6,6 +6,19 @@ JOB = 'job $u { type = service  on = "absent"  exec = ["/bin/true"] }'
 WAITING_JOB = f"""echo '{JOB}' >$u.flow; clusterctl job run $u.flow | cut -d' ' -f1"""
 STOP = "clusterctl job stop $u"
 HELD = "sbatch --parsable -H -J $u --wrap true"
+NOTHING = Finds("\\A\\Z")  # There are no accounts, so the commands that list them must succeed and print nothing.
+RUNNING = """id=$$(sbatch --parsable -J $u -o /dev/null --wrap 'sleep 170')
+    clusterctl job wait $$id --running >/dev/null; echo $$id"""
+SERVICE = """echo 'job $u { type = service  count = $n  update = {min_healthy: 0s}  exec = ["sleep", "170"] }' >$u.flow
+    clusterctl job run $u.flow >/dev/null; clusterctl job rollout $u --wait"""
+TEMPLATE = """seq -f '{{ key("many/%06g") }}' 0 $$(($n - 1)) >$u.in
+    echo 'job $u { exec = ["cat", "keys"]  templates = {"keys": "$u.in"} }' >$u.flow"""
+DAILY = """echo 'job $u { type = periodic  schedule = "0 0 * * *"  workflow = Echo  args = {note: "$u"} }' >$u.flow
+    clusterctl job run $u.flow >/dev/null; date -ud '2021-01-01 - $n days' +%F"""
+BACKFILLED = Finds("succeeded", after="""until clusterctl workflow count --argument $u --state completed | grep -qw $n
+    do sleep 0.05; done; echo succeeded""")
+PROJECT = """mkdir $u.code && tar -c -C $sdk --exclude __pycache__ clusterd | tar -x -C $u.code
+    printf 'import clusterd\\nw = clusterd.Worker()\\n@w.task\\ndef $u(): pass\\nw.run()\\n' >$u.code/main.py"""
 
 READS = [
     Row("job list", READ, Finds("server"), linear=True, clusterctl="job list"),
@@ -50,6 +63,8 @@ READS = [
     Row("sacct", READ, Finds("held", "$n"), unit=3, linear=True, slurm="sacct"),
     Row("sacct of a job", READ, Finds("COMPLETED"), slurm="sacct -j $slurm_job"),
     Row("seff", READ, Finds("COMPLETED"), slurm="seff $slurm_job"),
+    Row("sacctmgr", READ, NOTHING, slurm="sacctmgr list user"),
+    Row("sshare", READ, NOTHING, slurm="sshare"),
     Row("sinfo", READ, Finds("bench"), slurm="sinfo"),
     Row("scontrol show job", READ, Finds("JobName=held", "$n"), unit=3, linear=True, slurm="scontrol show job"),
     Row("scontrol show node", READ, Finds("NodeName=bench"), slurm="scontrol show node"),
@@ -79,6 +94,18 @@ WRITES = [
     Row("sbatch", write(), Finds("$u", after="squeue -n $u -o %j"), cleanup="scancel -n $u", slurm=HELD),
     Row("scancel", write(), Finds("CANCELLED", after="sacct -j $it"), before=HELD, slurm="scancel $it"),
     Row("srun", spawn(), Finds("$u"), slurm="srun /bin/echo $u"),
+    Row("salloc", spawn(), Finds("$u"), slurm="salloc /bin/echo $u"),
+    Row("sstat", READ, Finds("^ *$it"), before=RUNNING, cleanup="scancel $it", slurm="sstat -n -j $it"),
+    Row("rollout", spawn("3"), stored("allocation JOIN job ON job.id = job WHERE name = '$u'", "6"),
+        before=SERVICE.replace("$n", "3"), cleanup=f"{STOP} --wait", clusterctl="job restart $u --wait"),
+    Row("job with a template", spawn(), Finds("[a-z]{100}", "$n", after="clusterctl job logs $u"), linear=True,
+        before=TEMPLATE, clusterctl="job run $u.flow --wait"),
+    Row("backfill", write("$n"), BACKFILLED, linear=True, before=DAILY, cleanup=STOP,
+        clusterctl="job backfill $u --from $it --to 2020-12-31"),
+    Row("deploy", Tool("cp -r, sync, and Python imports the SDK", "cp -r $u.code $u.copy && sync -f $u.copy && "
+                       "cd $u.copy && env -u PYTHONPYCACHEPREFIX $python -c 'import clusterd.worker'"),
+        Finds("(?i)$u", after="clusterctl worker list -o json"), before=PROJECT, cleanup=f"{STOP} --wait",
+        directory="$u.code", clusterctl="deploy --name $u -- $python main.py"),
     Row("partition set", write(), stored("partition WHERE name = '$u'"), cleanup="clusterctl partition delete $u",
         clusterctl="partition set $u --max-time 1h"),
     Row("quota set", write(), stored("quota WHERE owner LIKE '%$u'"), cleanup="clusterctl quota delete $u",

@@ -6,6 +6,7 @@ AWAIT = "clusterctl workflow start Await note --key $u"
 AWAIT_MANY = """seq -f '{"note": "%g"}' $n | clusterctl workflow start Await --each - --label batch=$u >/dev/null"""
 OWN = "pi_instance WHERE key = '$u'"
 BATCH = "instance_label JOIN pi_instance ON id = instance WHERE name = 'batch' AND value = '$u'"
+REUSER = "pi_instance ON id = instance WHERE key = '$u'"
 BATCH_FILTER = "labels=%7B%22batch%22:%22$u%22%7D"
 SOURCE = "sed s/NAME/$u/g template.flow | tee $u.flow"
 NEWEST_FORK = """fork=$$(clusterctl sql --format csv 'SELECT instance FROM instance_fork WHERE instance > $it')
@@ -139,6 +140,19 @@ WRITES = [
         sdk="run('${Sdk}Chunks', {'n': $n})"),
     Row("each over tasks", write("$n", "2"), Finds("\\d+", "$n"), unit=2, linear=True,
         http='POST /v1/workflows/Fan/start?wait=60s {"items":$items}'),
+    Row("task of a worker in C", write(commits="2"), Finds("[a-z]{$n}"), unit=1000, linear=True,
+        c="""workflow_run OneInC '{"text":"$text"}'"""),
+    Row("each over a worker in C", write("$n", "2"), Finds("item", "$n"), unit=2, linear=True,
+        c="""workflow_run FanInC '{"items":$items}'"""),
+    Row("each over a pool", write("$n", "2"), Finds("\\d+", "$n"), unit=2, linear=True,
+        clusterctl="workflow start Pooled $items --wait",
+        http='POST /v1/workflows/Pooled/start?wait=60s {"items":$items}', sdk="run('Pooled', {'items': $items})",
+        c="""workflow_run Pooled '{"items":$items}'"""),
+    Row("each over reused results", write("$n", "2"), stored(f"reused_call JOIN {REUSER}", "$n"), unit=2, linear=True,
+        before="clusterctl workflow start Reusing $items --wait",
+        clusterctl="workflow start Reusing $items --key $u --wait",
+        http='POST /v1/workflows/Reusing/start?key=$u&wait=60s {"items":$items}',
+        sdk="run('Reusing', {'items': $items}, key='$u')"),
     Row("each over programs", spawn("$n"), Finds("null|\\[\\]", "$n"), unit=2, linear=True,
         clusterctl="run definitions.flow --process Programs $items"),
     Row("queue limit", write(), stored("queue_limit WHERE name = '$u'"),
