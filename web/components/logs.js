@@ -18,6 +18,7 @@ export function logOutput() {
   let [size, source, dropped] = [0, "", false];
 
   const append = (/** @type {Piece[]} */ pieces) => {
+    if (pieces.length === 0) return; // Reading the scroll position forces a layout.
     const following = output.scrollTop + output.clientHeight >= output.scrollHeight - 24;
     dropped ||= pieces.length > KEPT_PIECES;
     for (const piece of pieces.slice(-KEPT_PIECES)) {

@@ -162,23 +162,22 @@ async function offerNamespaces(place) {
 /** Returns the frame, and the element in it that holds the page. @param {View} view */
 export function shell(view) {
   const main = h("main", { tabindex: -1 });
-  const navigation = h("nav", { "aria-label": "Sections" });
+  const groups = Object.entries(GROUPS).map(([title, sections]) => {
+    const links = sections
+      .filter(({ path }) => canOpen(path))
+      .map(({ path, label, icon: name }) => h("a", { href: href([path]) }, icon(name), label));
+    return title && links.length > 0
+      ? h("div", { role: "group", "aria-label": title }, h("span", {}, title), links)
+      : links;
+  });
+  const navigation = h("nav", { "aria-label": "Sections" }, groups);
   const indicator = h("div", { class: "connection" });
   const banner = h("div", { class: "banner" });
   const markSection = () => {
     const [first = ""] = currentAddress().parts;
-    const current = first === "start" ? "workflows" : first;
-    const groups = Object.entries(GROUPS).map(([title, sections]) => {
-      const links = sections
-        .filter(({ path }) => canOpen(path))
-        .map(({ path, label, icon: name }) =>
-          h("a", { href: href([path]), "aria-current": path === current && "page" }, icon(name), label),
-        );
-      return title && links.length > 0
-        ? h("div", { role: "group", "aria-label": title }, h("span", {}, title), links)
-        : links;
-    });
-    patch(navigation, groups);
+    const current = href([first === "start" ? "workflows" : first]);
+    for (const link of navigation.querySelectorAll("a"))
+      link.ariaCurrent = link.getAttribute("href") === current ? "page" : null;
     // On a phone the links are one row that scrolls.
     requestAnimationFrame(() => {
       const link = /** @type {HTMLElement | null} */ (navigation.querySelector("[aria-current]"));

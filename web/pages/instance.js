@@ -51,13 +51,14 @@ export const loadInstance = (id, brief) =>
     ["args", "result"],
   );
 
-/** @param {number} id @param {(stamp: unknown) => Promise<Row>} values */
-async function load(id, values) {
-  const instance = await loadInstance(id, true);
+/** @param {Row} instance In its brief form. @param {(stamp: unknown) => Promise<Row>} values */
+async function load(instance, values) {
+  const { id } = instance;
   const unfinished = instance.finished_ms === null;
+  const mayLackValues = instance.args === "null" || (instance.state === "completed" && instance.result === "null");
   const [{ args, result }, calls, waits, signals, explanation, forks, moves] = await Promise.all([
     // A function that restarts itself gets new arguments.
-    values(`${instance.finished_ms} ${instance.args}`),
+    mayLackValues ? values(`${instance.finished_ms} ${instance.args}`) : instance,
     getPage(`instances/${id}/progress`),
     unfinished && seesValues()
       ? getPage(`instances/${id}/calls`, { kind: "signal", progress: "waiting", limit: 5 }, ["args"])
@@ -328,9 +329,13 @@ const children = (view, id) =>
 function content(view, instance, definition) {
   const { id } = instance;
   const inCode = isFunction(definition);
+  // The parts that are built now begin with the row that has just been read.
+  let isFresh = true;
+  queueMicrotask(() => (isFresh = false));
+  const latest = async () => (isFresh ? instance : loadInstance(id, true));
   /** @type {[name: string, label: string, build: (view: View) => import("../lib/dom.js").Content][]} */
   const allTabs = [
-    ["", "Timeline", (child) => timeline(child, id)],
+    ["", "Timeline", (child) => timeline(child, id, latest)],
     inCode || !seesValues()
       ? ["children", "Children", (child) => children(child, id)]
       : ["graph", "Graph", (child) => instanceGraph(child, id, definition)],
@@ -358,7 +363,7 @@ function content(view, instance, definition) {
       { class: "lead" },
       live(
         view,
-        () => load(id, values),
+        async () => load(await latest(), values),
         render,
         ({ instance }) => (instance.finished_ms === null ? 1000 : 3000),
       ),

@@ -1,5 +1,5 @@
 // The calls of an instance on a time axis. One page of calls is loaded at a time, so large instances stay fast.
-import { getPage, getRow, now, sql } from "../lib/api.js";
+import { getPage, now, sql } from "../lib/api.js";
 import { h, svg } from "../lib/dom.js";
 import { tokenize } from "../lib/flow.js";
 import { capitalize, count, duration, elapsed, relative, shorten, sum, timestamp } from "../lib/format.js";
@@ -34,17 +34,17 @@ export const awaitsStart = ({ kind, state, started_ms }) =>
 /** @param {string | undefined} purpose "undo" or "finally". */
 export const purposeChip = (purpose) => purpose && h("span", { class: "chip accent purpose" }, icon("revert"), purpose);
 
-/** @param {View} view @param {number} id */
-async function load(view, id) {
+/** @param {View} view @param {number} id @param {() => Promise<Row>} loadInstance */
+async function load(view, id, loadInstance) {
   const [process, search] = [view.get("process"), view.get("search").trim()];
   const page = { process, search, progress: view.get("state"), offset: pageOffset(view, PAGE_SIZE), limit: PAGE_SIZE };
   const [instance, { items: groups }, { items: calls }] = await Promise.all([
-    getRow("There is no such instance.", `instances/${id}`, { brief: true }),
+    loadInstance(),
     getPage(`instances/${id}/progress`, { process, search }),
     getPage(`instances/${id}/calls`, { ...page, brief: true }, ["args"]),
   ]);
   const [marks, explanation] = await Promise.all([
-    sql(MARKS, id, JSON.stringify(calls.map(({ ref }) => ref))),
+    calls.length > 0 ? sql(MARKS, id, JSON.stringify(calls.map(({ ref }) => ref))) : [],
     calls.some(awaitsStart) ? explain(id) : null,
   ]);
   for (const call of calls) {
@@ -78,7 +78,9 @@ function timeScale(instance, calls) {
   const origin = start - instance.started_ms > end - start ? start : instance.started_ms;
   const marks = ticks(start - origin, end - origin).map((offset) => ({ offset, at: x(origin + offset) }));
   const zero = origin === instance.started_ms ? "0" : timestamp(origin).slice(11, 19);
-  const grid = () => marks.map(({ at }) => svg("line", { x1: `${at}%`, x2: `${at}%`, y1: 0, y2: "100%" }));
+  // The lines of the axis run down behind all bars, and the table cuts off what is left of them.
+  const bottom = `${200 * (calls.length + 1)}%`;
+  const grid = marks.map(({ at }) => svg("line", { x1: `${at}%`, x2: `${at}%`, y1: 0, y2: bottom }));
   /** @param {string} classes @param {number} from @param {number} to @param {number} height */
   const span = (classes, from, to, height) =>
     svg("rect", {
@@ -99,7 +101,6 @@ function timeScale(instance, calls) {
     return svg(
       "svg",
       { class: "lane", "aria-hidden": "true" },
-      grid(),
       span(`wait ${ran ? "neutral" : tone}`, call.called_ms, ran ? call.started_ms : endOf(call), ran ? 4 : 8),
       ran && span(tone, call.started_ms, endOf(call), 14),
       call.failures.map((/** @type {number} */ time) =>
@@ -108,7 +109,7 @@ function timeScale(instance, calls) {
     );
   };
   return {
-    axis: svg("svg", { class: "lane", "aria-hidden": "true" }, grid(), labels),
+    axis: svg("svg", { class: "lane", "aria-hidden": "true" }, grid, labels),
     bar,
     endOf,
   };
@@ -194,12 +195,12 @@ function render(view, { instance, groups, calls }) {
   return [filters, h("section", { class: "card timeline" }, rows)];
 }
 
-/** @param {View} view @param {number} id */
-export const timeline = (view, id) => [
+/** @param {View} view @param {number} id @param {() => Promise<Row>} loadInstance */
+export const timeline = (view, id, loadInstance) => [
   h("div", { class: "toolbar" }, ui.searchBox(view, "search", "Filter steps", ["page"])),
   live(
     view,
-    () => load(view, id),
+    () => load(view, id, loadInstance),
     (data) => render(view, data),
     ({ instance }) => (instance.finished_ms === null ? 1000 : 30_000),
   ),

@@ -122,6 +122,12 @@ export function instancesPage(view) {
     await selection.update(page.items);
     return page;
   };
+  // The list is requested first, so that it does not wait behind the counts, which may read every instance.
+  const list = live(view, loadPage, ({ items, next }) => [
+    ui.card(null, items.length > 0 ? instancesTable(items, selection.column(items)) : nothing(view)),
+    cursorPager(view, next),
+    selection.bar(),
+  ]);
   /** A filter that only a link can set. @param {string} name @param {string} prefix */
   const removable = (name, prefix) =>
     view.get(name) !== "" &&
@@ -156,10 +162,6 @@ export function instancesPage(view) {
       ]),
     ),
     matches(view),
-    live(view, loadPage, ({ items, next }) => [
-      ui.card(null, items.length > 0 ? instancesTable(items, selection.column(items)) : nothing(view)),
-      cursorPager(view, next),
-      selection.bar(),
-    ]),
+    list,
   ];
 }
