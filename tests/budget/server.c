@@ -67,7 +67,8 @@ static int count_statement(unsigned type, void *context, void *statement, void *
 static int database_opened(sqlite3 *opened, char **ret_error, const void *api)
 {
 	(void)ret_error, (void)api;
-	database = opened;
+	if (*sqlite3_db_filename(opened, "main") != '\0') /* The template of a new catalog has no file. */
+		database = opened;
 	return SQLITE_OK;
 }
 

@@ -119,7 +119,8 @@ foreach(function raft_step configuration_quorum cluster_number replica_applicabl
     updates_turn losses_turn placing_lose fences_expiry apply_stop_allocations node_use_set
     place_job step_queue_update scheduler_next placing_turn job_update_share node_gained scheduler_task_waits volumes_stamp catalog_volume_set_stamp
     apply_job_due apply_allocations machine_apply sessions_granted request_shows_secret owned_sweep node_request catalog_recent_find
-    machine_topic_turn request_catalog_list request_settled leases_granted lease_clock_grant lease_clock_keep apply_put sqlite3_exec)
+    machine_topic_turn request_catalog_list request_settled leases_granted lease_clock_grant lease_clock_keep apply_put sqlite3_exec
+    sqlite3_deserialize)
   target_link_options(clusterd-sim PRIVATE -Wl,--wrap=${function})
 endforeach()
 # The linker drops a wrapper that nothing calls, and sim/wrappers misses it.
