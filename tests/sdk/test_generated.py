@@ -105,7 +105,7 @@ def test_functions_do_the_same_whether_or_not_the_worker_is_there(worker: Worker
 def as_built_in(shown: str) -> str:
     """Removes what the manual does not count as data: a subclass without members, and a symbol as a key."""
     shown = re.sub(r"\b(defaultdict|Counter)\(", "dict(", shown.replace("Tag(", "str("))
-    return re.sub(r"Rows\(2\) |Deadline | \[Symbol\(tag\)\]: 1 ", "", shown)
+    return re.sub(r"Rows\(2\) |Deadline | Symbol\(tag\): 1 ", "", shown)
 
 
 @pytest.mark.parametrize("first", seeds(240)[::VALUE_BATCH])
