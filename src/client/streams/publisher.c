@@ -13,7 +13,7 @@
 #define BATCH_SIZE (64u << 10) /* so much goes out without waiting for more */
 #define PARTS_MAX 32           /* of one write */
 #define TURN_SIZE (4u << 20)   /* to one feed without looking at others */
-#define ACKNOWLEDGED_MS 20     /* no event reports an acknowledgement, so it is polled */
+#define ACKNOWLEDGED_MS 20     /* no event reports an acknowledgement, so it is polled at least this often */
 
 struct feed {
 	struct clusterd_publisher *publisher;
@@ -612,11 +612,11 @@ static int wait_until_acknowledged(struct clusterd_publisher *publisher, msec de
 {
 	const bool never = false;
 	int code = 0;
-	while (code == 0 && !is_acknowledged(publisher)) {
+	for (msec pause = 1; code == 0 && !is_acknowledged(publisher); pause = backoff_next(pause, 0, ACKNOWLEDGED_MS)) {
 		msec now = timers_now();
 		if (now >= deadline)
 			return error_set(error, ERR_TIMEOUT, "timed out waiting for subscribers to receive all messages");
-		code = client_turn_for(publisher->client, &never, msec_earlier(deadline, now + ACKNOWLEDGED_MS), error);
+		code = client_turn_for(publisher->client, &never, msec_earlier(deadline, now + pause), error);
 	}
 	return code;
 }

@@ -21,7 +21,7 @@
 /* A command beside a task, on whichever node that runs: it is asked again and again what it has written, and given what stdin has. */
 
 #define PIECE_SIZE (64u << 10)
-#define LOOK_MS 10 /* between two times when nothing has come; longer and longer, up to */
+#define LOOK_MS 2 /* between two times when nothing has come; longer and longer, up to */
 #define LOOK_MAX_MS 200
 #define SIGN_MS 2000 /* between two signs of life while cannot write to the output */
 #define STEP_PATIENCE_MS 30000

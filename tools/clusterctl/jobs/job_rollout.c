@@ -237,8 +237,9 @@ static int print_rollout(struct context *context, const struct job_ref *job, str
 
 int follow_rollout(struct context *context, const struct job_ref *job, struct awaited *awaited)
 {
-	struct following following = {{{.context = context, .interval = POLL_MS}, awaited, 1, look, pause_following},
-	                              .job = job};
+	struct following following = {
+		{{.context = context, .interval = 20, .interval_max = POLL_MS}, awaited, 1, look, pause_following},
+		.job = job};
 	interrupt_say("clusterctl: the rollout continues in the background\nSee: clusterctl job rollout %s\n",
 	              job->text);
 	awaited->is_under_way = true;
