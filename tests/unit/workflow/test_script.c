@@ -147,6 +147,7 @@ static void a_failure_in_a_subshell_ends_the_script(void **state)
 
 /* `gone` returns when bash has dropped the job from its list. */
 #define GONE "gone() { while kill -0 $1 2>&-; do sleep 0.01; done; env true; }; "
+#define CUT "sh -c 'sleep 0.05; kill -9 $$' | cat & p=$!; env true & gone $p; sleep 0.02; "
 #define FAILS "sh -c 'exit 3'"
 
 static void wait_fails_if_any_job_has_failed(void **state)
@@ -164,8 +165,21 @@ static void wait_fails_if_any_job_has_failed(void **state)
 		{FAILS " | cat & wait", "=3"},
 		{GONE FAILS " | cat & p=$!; env true & gone $p; wait", "=3"},
 		{GONE FAILS " | cat & p=$!; env true & gone $p; wait $p", "=3"},
-		{"sleep 0.3 & sh -c 'sleep 0.1; kill -9 $$' | cat & env true & wait", "=137"},
+		{"sleep 0.3 & sh -c 'sleep 0.1; kill -9 $$' | cat & env true & wait || echo failed", "failed\n=0"},
 		{GONE "n=$(" FAILS " & p=$!; env true & gone $p; wait)", "=3"},
+		{GONE CUT "wait", "a signal has killed a program of a background pipe\n=1"},
+		{GONE CUT "wait $p", "=1"},
+		{GONE CUT "wait -n || :; jobs >/dev/null; wait", "=1"},
+		{GONE CUT "wait $p || :; wait; echo y", "y\n=0"},
+		{GONE "yes | head -n 1 & gone $!; wait || echo failed", "failed\n=0"},
+		{"sleep 9 & sleep 9 & jobs -r | wc -l; echo $(jobs -p | wc -l); kill $(jobs -p); wait", "2\n2\n=0"},
+		{"yes | head -n 1 & wait || echo failed", "failed\n=0"},
+		{GONE
+	         "env true | cat & p=$!; env true & gone $p; builtin jobs >/dev/null; env true; wait $p; wait; echo y",
+	         "y\n=0"},
+		{GONE "env true & p=$!; disown; env true | cat & wait -n; gone $p; wait; wait; echo y", "y\n=0"},
+		{GONE "env true | cat & p=$!; wait %1; env true; wait $p; env true; wait $p; wait; echo y", "y\n=0"},
+		{"env true | cat & env true & wait $(jobs -p); env true; wait; echo y", "y\n=0"},
 		{"echo $(env true & env true & wait; echo y)", "y\n=0"},
 		{FAILS " & p=$!; env true & wait $p $!", "=3"},
 		{FAILS " & wait $! || echo handled; wait", "handled\n=0"},
@@ -173,9 +187,7 @@ static void wait_fails_if_any_job_has_failed(void **state)
 		{"sleep 9 & until [ $(</proc/$!/comm) = sleep ]; do :; done; kill $!; wait; echo y", "y\n=0"},
 		{"( (true) & wait ); env true & (wait); wait; echo y", "y\n=0"},
 		{"true > >(sleep 0.1; echo y); wait; echo z", "y\nz\n=0"},
-		{"trap 'echo $p' USR1; sleep 9 >&- 2>&- & p=$!; (sleep 0.1; kill -USR1 $$) & wait || { kill $p; echo "
-	         "y; }",
-	         "y\n=0"},
+		{"trap : USR1; while sleep 0.05 && kill -USR1 $$; do :; done >&- 2>&- & wait || echo y", "y\n=0"},
 		{"IFS=,; env true & env true & wait; false | true || echo ${PIPESTATUS[0]} $#; : a; echo $_",
 	         "1 0\na\n=0"},
 		{"f() { trap 'echo early' RETURN; wait; }; f", "trap EXIT in a subshell instead\n=2"},
