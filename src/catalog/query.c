@@ -93,7 +93,7 @@ static int authorize(void *context, int action, const char *first, const char *s
 		break;
 	case SQLITE_PRAGMA:
 		allowed = listed(pragmas, sizeof pragmas / sizeof pragmas[0], first) ||
-		          (second == NULL && strcmp(first, "schema_version") == 0); /* for file_reference */
+		          (second == NULL && strcmp(first, "schema_version") == 0); /* The table file_reference reads it. */
 		break;
 	default: /* writes, ATTACH, BEGIN, SAVEPOINT, … */
 		break;

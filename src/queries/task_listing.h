@@ -6,7 +6,7 @@
 #include "base/json_writer.h"
 #include "queries/jobs.h"
 #define TASK_USAGE_WAIT_MS 3000 /* for one node */
-#define TASKS_ASKED_TOGETHER 40 /* This covers FIRST_RUNNING_TASKS. */
+#define TASKS_ASKED_TOGETHER 40 /* The most nodes that are asked at once. FIRST_RUNNING_TASKS has no more rows. */
 
 /* clang-format off */
 #define TASK_SETTING(name) \

@@ -13,15 +13,15 @@
 
 struct table_rows {
 	char *name;
-	uint64_t schema_version, index; /* of the last search; the first is 0 until then */
+	uint64_t schema_version, index; /* The last search saw these. Before any search, both are 0. */
 	struct row_ranges found, written;
-	int64_t highest; /* of the written rows */
+	int64_t highest; /* The highest rowid that has been written. */
 	LIST_ENTRY(table_rows) link;
 };
 
 struct searched_rows {
 	char *path;
-	LIST_HEAD(, table_rows) tables; /* the most recently used first */
+	LIST_HEAD(, table_rows) tables; /* The most recently used table comes first. */
 	LIST_ENTRY(searched_rows) link;
 };
 

@@ -14,8 +14,8 @@
 
 struct row_range {
 	int64_t first, last;
-	uint64_t index;  /* of the last write */
-	uint32_t writes; /* how many it stands for */
+	uint64_t index;  /* The applied index at the last write. */
+	uint32_t writes; /* The number of writes in this range. */
 };
 
 struct row_ranges {

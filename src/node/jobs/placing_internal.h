@@ -132,7 +132,7 @@ struct known_job {
 	bool lacks_room;    /* the last replacement that was tried could not start */
 	uint64_t awaited;   /* the stamp of the last command proposed for it by updates.c */
 	msec retry_at;      /* a task failed: no replacement starts before this */
-	TAILQ_ENTRY(known_job) update_link; /* while it is `updating` */
+	TAILQ_ENTRY(known_job) update_link; /* The job is in the list of updates.c while `updating` is set. */
 	UT_hash_handle hh;
 };
 
