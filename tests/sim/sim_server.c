@@ -526,7 +526,7 @@ static void bring_down(struct server *server)
 	static const enum faulty_loss losses[] = {FAULTY_LOSE_SOME, FAULTY_LOSE_SOME, FAULTY_LOSE_ALL, FAULTY_LOSE_NOTHING};
 	struct sim *sim = server->sim;
 	enum sim_down how = server->down;
-	sim->counts[COUNT_POWER + how - DOWN_POWER]++;
+	sim->counts[COUNT_POWER + (how - DOWN_POWER)]++;
 	server->swallow = true;
 	net_server_down(server, how == DOWN_POWER);
 	if (server->node != NULL)

@@ -37,7 +37,7 @@
 #define GPU_VARIABLES "CUDA_VISIBLE_DEVICES,ROCR_VISIBLE_DEVICES,GPU_DEVICE_ORDINAL"
 
 #define RUNNER_LIMIT_NAMES "STACK,NOFILE,CORE"
-static const int runner_limits[] = {RLIMIT_STACK, RLIMIT_NOFILE, RLIMIT_CORE};
+static const __rlimit_resource_t runner_limits[] = {RLIMIT_STACK, RLIMIT_NOFILE, RLIMIT_CORE};
 #define RUNNER_LIMIT_COUNT (sizeof runner_limits / sizeof *runner_limits)
 
 enum runner_recipients { TO_STEPS, TO_SCRIPT, TO_WHOLE_JOB };
