@@ -6,7 +6,7 @@
 /* The text is EVENT_WAIT_PREFIX of records/events.h. */
 #define SQL_IS_EVENT(column) "substr(" column ", 1, 15) = 'clusterd:event:'"
 #define SQL_IS_EVENT_WAIT "kind = 'signal' AND state = 'running' AND " SQL_IS_EVENT("process")
-/* A mention of a stored file is longer than its hash. These are all the texts of instance_label. */
+/* A label can mention a stored file only if its name and value together are longer than a hash. */
 #define SQL_LABEL_HAS_ROOM_FOR_HASH "length(CAST(name || value AS BLOB)) > 64"
 
 #endif

@@ -159,7 +159,7 @@ struct running {
 	uint32_t signals_due;    /* open calls of signals that have a timer */
 	msec started_ms;
 	enum failing failing;
-	bool rejected;           /* it is about to fail because its arguments are invalid */
+	bool rejected;           /* The instance is about to fail because its arguments are invalid. */
 	bool finished;           /* about to be released */
 	bool pending;            /* results were posted that no step has taken: they came while it was failing */
 	bool must_checkpoint;    /* the next step has a cause that no call records */

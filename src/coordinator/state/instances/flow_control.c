@@ -168,7 +168,8 @@ int flow_replace(struct machine *machine, struct running *running, bool *ret_rep
 	*ret_replaces = older != 0;
 	if (code != 0 || older == 0)
 		return code;
-	running->step = 1; /* Its row counts the first step, and no longer shows a delay. */
+	/* The instance is stored as begun, so that the catalog no longer shows it as delayed. */
+	running->step = 1;
 	if ((code = running_flush(machine, running)) != 0 || (code = declared_queue_announce(machine, running)) != 0)
 		return code;
 	running->step = 0;

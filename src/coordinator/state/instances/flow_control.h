@@ -23,9 +23,9 @@ int flow_find(struct machine *machine, const struct instance_origin *origin, str
 int flow_admit(struct machine *machine, struct instance_origin *origin, struct stand_in *ret_stand_in);
 /* Call it when a new instance would join its queue. If it replaces older ones, this sets `ret_replaces` and takes over. */
 int flow_replace(struct machine *machine, struct running *running, bool *ret_replaces);
-/* Continues that when the arguments are accepted: has the older instances cancelled, and lets this one join its queue. */
+/* Call this when a worker has accepted the arguments of a replacement. It cancels the older instances, and queues the new one. */
 int flow_accepted(struct machine *machine, struct running *running);
-/* Call it when an instance finishes. */
+/* Call this when an instance finishes. It forgets the displaced starts, and records which instances were replaced. */
 int flow_finished(struct machine *machine, struct running *running);
 /* Sets a refusal if a retry or a fork of the instance `id` of `queue` could overwrite the work of a later start. */
 int flow_check_rerun(struct machine *machine, const struct definition *workflow, struct slice queue, uint64_t id,
