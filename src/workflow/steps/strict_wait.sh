@@ -1,91 +1,143 @@
 # shellcheck shell=bash
-# A script that uses `wait` evaluates this file first, so that `wait` fails if any of its jobs has failed.
+# A script that uses `wait` evaluates this file first, so that `wait` succeeds only if it has seen each of its jobs succeed.
 #
-# Bash keeps a finished job in its list if it reads the script from a file, unless a signal has killed the job. It then
-# remembers only the code of the job's last process. So a DEBUG trap notes each value of $!, which is that process. If a job
-# has left the list by itself and that code is 0, a signal has killed an earlier program of its pipe.
+# Bash drops a finished job from its list if a signal has killed the job, if `jobs` has shown it, and within $(...). It then
+# remembers only the code of the job's last process, which says too little about a pipe. So a DEBUG trap notes each job by
+# its first process, and `wait` fails for a pipe that bash has dropped. The script must be read from a file, or bash drops
+# every finished job.
 
 # Under `set -u`, bash 4.4 cannot read $! before the first job.
 : &
 # shellcheck disable=SC2218 # This is the builtin.
 command wait $!
-CHILD_MAX=32768 _last=$! _jobs=() _listed=() _dropped=()
+CHILD_MAX=32768 _newest=$! _self=$$
+# The index is the id of a job's first process. A subshell inherits the arrays, so _shell says whose job it is.
+_shell=() _last=() _saved=()
+# The index is a value of $!. A loose one is in no job: it is a process substitution, or a part of a pipe that is being
+# started or has already been dropped.
+_first=() _loose=()
 
-# The option -h only spares the job a SIGHUP, which a script never sends. The quotes hide the word from the DEBUG trap.
-_is_listed() { command "disown" -h "$1" 2>/dev/null; }
+# The option -h only spares the job a SIGHUP, which a script never sends.
+_is_listed() { command disown -h "$1" 2>/dev/null; }
+_is_alive() { kill -0 "$1" 2>/dev/null; }
 
-# Within $(...), bash drops every finished job, so the list of a subshell proves nothing.
-_note_job() {
-	_last=$! _jobs[$!]=1
-	((BASHPID != $$)) || ! _is_listed $! || _listed[$!]=1
-}
-
-_note_dropped() { # ID...
+# A loose process that has ended counts as a job whose last process is unknown.
+_sort_loose() {
 	local _id
-	for _id; do
-		((BASHPID != $$)) || [[ ! -v _listed[_id] ]] || _is_listed "$_id" || _dropped[_id]=1
+	for _id in "${!_loose[@]}"; do
+		if ! _is_listed "$_id"; then
+			! _is_alive "$_id" || continue
+			_shell[_id]=$BASHPID _last[_id]=0
+		fi
+		unset '_loose[_id]'
 	done
 }
 
-# Call this before a command that may remove any job from the list, such as jobs or disown.
-_stop_watching() {
-	_note_dropped "${!_listed[@]}"
-	_listed=()
+_note_job() {
+	local IFS=$'\n' _id _known=$_newest
+	_newest=$!
+	if ((BASHPID != _self)); then # A new subshell has inherited $!, unless it has already started a job.
+		_self=$BASHPID _loose=()
+		(($! != _known)) && _is_listed $! || return 0
+	fi
+	_is_listed $! || { _loose[$!]=1 && return; }
+	_sort_loose
+	for _id in $(jobs -p); do # The trap does not run between two jobs that are subshells.
+		: "${_shell[_id]=$BASHPID}"
+	done
+	_shell[_id]=$BASHPID _last[_id]=$! _first[$!]=$_id
 }
 
-# The jobs that it has reported leave the list too.
-_wait_with_options() {
-	local _id _code=0
-	_note_dropped "${!_listed[@]}"
-	command wait "$@" || _code=$?
-	for _id in "${!_listed[@]}"; do
-		kill -0 "$_id" 2>/dev/null || unset '_listed[_id]'
+_forget() { unset "_first[${_last[$1]-0}]" "_shell[$1]" "_last[$1]" "_saved[$1]" "_loose[$1]"; }
+
+# Reads the results of the finished pipes before `jobs` drops them.
+_save_pipes() {
+	local _id
+	for _id in "${!_last[@]}"; do
+		((_shell[_id] == BASHPID && _last[_id] != _id)) || continue
+		_is_alive "$_id" || _is_alive "${_last[_id]}" || ! _is_listed "$_id" ||
+			{ command wait "$_id" && _saved[_id]=0 || _saved[_id]=$?; }
 	done
+}
+
+# Runs a builtin that takes some jobs off the list. If more have left than it can have taken, bash has dropped the others.
+_taking() { # MOST BUILTIN ARGUMENT...
+	local _id _before=() _gone=() _code=0
+	jobs -p >/dev/null # This removes the jobs that have been reported.
+	for _id in "${!_shell[@]}"; do
+		! _is_listed "$_id" || _before+=("$_id")
+	done
+	command "${@:2}" || _code=$?
+	jobs -p >/dev/null
+	for _id in "${_before[@]}"; do
+		_is_listed "$_id" || _gone+=("$_id")
+	done
+	((${#_gone[@]} > $1)) || for _id in "${_gone[@]}"; do _forget "$_id"; done
 	return $_code
 }
 
 # Waits for each id, and leaves the last failure in _failure. It fails only if a signal has interrupted it.
 _await() { # IGNORED_CODES ID...
-	local _id _code
+	local _id _asked _code _lost
 	for _id in "${@:2}"; do
-		[[ -v _listed[_id] ]] || _stop_watching # It may be the first process of a pipe.
-		_note_dropped "$_id"
-		command wait "$_id" && _code=0 || _code=$?
-		if ((_code > 128)) && kill -0 "$_id" 2>/dev/null; then return $_code; fi
-		[[ " 0 $1 " == *" $_code "* ]] || _failure=$_code _cause="a background command has failed with the exit code $_code"
-		((_code != 0)) || [[ ! -v _dropped[_id] ]] || _failure=1 _cause="a signal has killed a program of a background pipe"
-		unset '_jobs[_id]' '_listed[_id]' '_dropped[_id]'
+		_id=${_first[_id]-$_id} _asked=$_id
+		_lost=-1 # This code would mean that bash no longer knows the result.
+		if [[ ! -v _saved[_id] && -v _shell[_id] ]] && ! _is_listed "$_id"; then
+			((${_last[_id]-0} == 0)) && _lost=127 || _asked=${_last[_id]}
+			((_asked == _id)) || _lost=0
+		fi
+		_code=${_saved[_id]-}
+		[[ $_code ]] || { command wait "$_asked" && _code=0 || _code=$?; }
+		if ((_code > 128)) && _is_alive "$_asked"; then return "$_code"; fi
+		if ((_code == _lost)); then
+			_failure=1 _cause="a signal has killed a program of a background pipe, or bash has forgotten how the pipe ended,"
+			_cause+=" as it does within \$(...); it remembers a pipe that is written as (a | b) &"
+			_is_silent=
+		elif [[ " 0 $1 " != *" $_code "* ]] && ((_code != 141 || ${_last[_id]-1} != 0)); then
+			_failure=$_code _cause="a background command has failed with the exit code $_code"
+		fi
+		_forget "$_id"
 	done
 }
 
-# SIGTERM means that a job was no longer wanted. An id of another shell gives 127.
+# Reads the ids of the listed jobs. SIGTERM means that a job was no longer wanted.
 _await_all() {
-	local _id _ended=() _code=0 _restore=-u
-	_stop_watching
+	local _id _own=()
+	while read -r _id; do
+		: "${_shell[_id]=$BASHPID}"
+	done
+	_sort_loose
+	for _id in "${!_shell[@]}"; do
+		((_shell[_id] != BASHPID)) || _own+=("$_id")
+	done
+	_loose=()
+	_await 143 "${_own[@]}" 2>/dev/null
+}
+
+_wait_for_all() {
+	local _code=0 _restore=-u
 	! shopt -q lastpipe || _restore=-s
 	shopt -s lastpipe
-	# shellcheck disable=SC2046 # Each id is a word.
-	: | _await 143 $(jobs -p) || _code=$? # At the end of a pipe, bash drops no job from its list.
+	jobs -p | _await_all || _code=$? # At the end of a pipe, bash drops no job from its list.
 	shopt $_restore lastpipe
 	((_code == 0)) || return $_code
-	for _id in "${!_jobs[@]}"; do # What is still alive is no job, but for example a process substitution.
-		kill -0 "$_id" 2>/dev/null || _ended+=("$_id")
-	done
-	_await "127 141 143" "${_ended[@]}" 2>/dev/null
 	command wait
 }
 
 wait() {
-	local - IFS=$' \n' _failure=0 _cause
+	local - IFS=$' \n' _failure=0 _cause _is_silent=$*
 	set +mx
 	case $#:$* in
-	0:) _await_all || return ;;
-	*:*[!0-9\ ]* | *:) _wait_with_options "$@" || return ;;
+	0:) _wait_for_all || return ;;
+	*-n* | *-fn*) _taking 1 wait "$@" || return ;;
+	*:*[!0-9\ ]* | *:) _taking $# wait "$@" || return ;;
 	*) _await "" "$@" || return ;;
 	esac
-	(($# > 0 || _failure == 0)) || echo "$0: line ${BASH_LINENO[0]}: $_cause" >&2
+	((_failure == 0)) || [[ $_is_silent ]] || echo "$0: line ${BASH_LINENO[0]}: $_cause" >&2
 	return $_failure
 }
+
+disown() { _taking "${#_shell[@]}" disown "$@"; }
 
 # Under `set -T`, a RETURN trap would also run whenever an inner function returns.
 trap() {
@@ -98,4 +150,4 @@ trap() {
 }
 
 set -T
-trap '{ (($! == _last)) || _note_job; case " $BASH_COMMAND " in *" jobs "* | *" disown "*) _stop_watching ;; esac; } 2>&-' DEBUG
+trap '{ (($! == _newest && BASHPID == _self)) || _note_job; case "$BASH_COMMAND " in "jobs -"[pr]*) ;; "jobs "*) _save_pipes ;; esac; } 2>&-' DEBUG

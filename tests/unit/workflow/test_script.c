@@ -117,7 +117,7 @@ static void any_failure_ends_the_script(void **state)
 
 static const char *run_script(const char *script)
 {
-	char source[256];
+	char source[400];
 	snprintf(source, sizeof source, "process P() -> () { script = \"\"\"%s\"\"\" }", script);
 	return run(source, "{}");
 }
@@ -167,15 +167,31 @@ static void wait_fails_if_any_job_has_failed(void **state)
 		{GONE FAILS " | cat & p=$!; env true & gone $p; wait $p", "=3"},
 		{"sleep 0.3 & sh -c 'sleep 0.1; kill -9 $$' | cat & env true & wait || echo failed", "failed\n=0"},
 		{GONE "n=$(" FAILS " & p=$!; env true & gone $p; wait)", "=3"},
-		{GONE CUT "wait", "a signal has killed a program of a background pipe\n=1"},
-		{GONE CUT "wait $p", "=1"},
+		{GONE CUT "wait", "as (a | b) &\n=1"},
+		{GONE CUT "wait $p", "as (a | b) &\n=1"},
+		{GONE "(" CUT "wait); echo after", "=1"},
+		{GONE "{ " CUT "wait; } | cat; echo after", "=1"},
+		{GONE "n=$(" FAILS " | cat & p=$!; env true & gone $p; wait); echo after", "=1"},
+		{GONE "n=$( (" FAILS " | cat) & p=$!; env true & gone $p; wait); echo after", "=3"},
+		{GONE "(env true | cat & p=$!; env true & gone $p; wait); echo y", "y\n=0"},
+		{GONE "sleep 0.2 & n=$(env true & wait); wait; echo y", "y\n=0"},
+		{GONE "sleep 0.1 | cat & jobs | wc -l; " CUT "wait", "=1"},
+		{GONE "sh -c 'sleep 0.1; kill -9 $$' | cat & p=$!; jobs -r | wc -l; env true & gone $p; wait", "=1"},
+		{GONE "sh -c 'sleep 0.1; exit 3' | cat & p=$!; jobs; env true & gone $p; jobs; env true; wait", "=3"},
+		{GONE FAILS " | cat & p=$!; env true & gone $p; builtin jobs; env true; wait", "=1"},
+		{GONE "sh -c 'sleep 0.1; kill -9 $$' | cat & p=$!; env true & disown; gone $p; wait", "=1"},
+		{GONE "sh -c 'sleep 0.1; kill -9 $$' | cat & p=$!; env true & wait $!; gone $p; wait", "=1"},
+		{GONE "sh -c 'sleep 0.1; kill -9 $$' | { cat; } & (sleep 0.3) & wait $!; wait", "=1"},
+		{"env true & (sleep 0.1; env true & wait); wait; echo y", "y\n=0"},
+		{"sh -c 'kill -9 $$' | cat & (sleep 0.1); wait || echo failed", "failed\n=0"},
+		{"cat <(true) <(true); head -n 1 <(yes); sleep 0.05; env true & wait", "y\n=0"},
+		{GONE "sleep 0.05 | cat & p=$!; disown; gone $p; wait; echo y", "y\n=0"},
 		{GONE CUT "wait -n || :; jobs >/dev/null; wait", "=1"},
 		{GONE CUT "wait $p || :; wait; echo y", "y\n=0"},
 		{GONE "yes | head -n 1 & gone $!; wait || echo failed", "failed\n=0"},
 		{"sleep 9 & sleep 9 & jobs -r | wc -l; echo $(jobs -p | wc -l); kill $(jobs -p); wait", "2\n2\n=0"},
 		{"yes | head -n 1 & wait || echo failed", "failed\n=0"},
-		{GONE
-	         "env true | cat & p=$!; env true & gone $p; builtin jobs >/dev/null; env true; wait $p; wait; echo y",
+		{GONE "env true | cat & p=$!; env true & gone $p; jobs >/dev/null; env true; wait $p; wait; echo y",
 	         "y\n=0"},
 		{GONE "env true & p=$!; disown; env true | cat & wait -n; gone $p; wait; wait; echo y", "y\n=0"},
 		{GONE "env true | cat & p=$!; wait %1; env true; wait $p; env true; wait $p; wait; echo y", "y\n=0"},
