@@ -88,8 +88,7 @@
 	X(STATEMENT_REPLACED_OLDER, "INSERT OR IGNORE INTO replaced_instance SELECT id, ?2 FROM pi_instance" \
 	  " INDEXED BY pi_instance_queue WHERE queue = ?1 AND id < ?2 AND state <> 'expired' AND id > coalesce((" \
 	  "SELECT id FROM pi_instance INDEXED BY pi_instance_queue CROSS JOIN replaced_instance ON instance = id" \
-	  " WHERE queue = ?1 AND id < ?2 AND successor > id ORDER BY id DESC LIMIT 1), 0)" \
-	  " AND NOT EXISTS (SELECT 1 FROM instance_fork WHERE instance = ?2)") \
+	  " WHERE queue = ?1 AND id < ?2 AND successor > id ORDER BY id DESC LIMIT 1), 0)") \
 	X(STATEMENT_RANGE_REPLACED, "DELETE FROM replaced_instance WHERE instance BETWEEN ?1 AND ?2") \
 	X(STATEMENT_DISPLACED_PUT, "INSERT INTO displaced_start VALUES (?1, coalesce(iif(?2," \
 	  " (SELECT max(seq) + 1 FROM displaced_start WHERE instance = ?1)," \

@@ -254,7 +254,7 @@ static void an_instance_does_not_run_again_after_a_later_start(void **state)
 	assert_tells(fixture, "SELECT instance FROM replaced_instance", "2");
 }
 
-static void a_rejected_start_and_a_fork_leave_an_instance_the_newest(void **state)
+static void a_rejected_start_leaves_an_instance_the_newest(void **state)
 {
 	struct machine_fixture *fixture = *state;
 	declares(fixture, "workflows", REPLACE);
@@ -262,11 +262,27 @@ static void a_rejected_start_and_a_fork_leave_an_instance_the_newest(void **stat
 	instance_answers(fixture, starts_main(fixture, 2), REJECT);
 	retries(fixture, 1);
 	instance_answers(fixture, 1, RETURN);
-	for (uint64_t fork = 3; fork <= 4; fork++) {
-		asks(fixture, &ENTRY_FORK(.instance = 1));
-		instance_answers(fixture, fork, RETURN);
-	}
-	assert_tells(fixture, STATES, "1|completed|1,2|failed|2,3|completed|1,4|completed|1");
+	retries(fixture, 2);
+	instance_answers(fixture, 2, RETURN);
+	assert_tells(fixture, STATES, "1|completed|1,2|completed|2");
+	asks(fixture, &ENTRY_FORK(.instance = 1));
+	assert_int_equal(fixture->answer.code, ERR_CONFLICT);
+}
+
+static void a_fork_counts_as_a_later_start(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	declares(fixture, "workflows", REPLACE);
+	instance_answers(fixture, starts_main(fixture, 1), FAIL);
+	instance_answers(fixture, starts_main(fixture, 2), REJECT);
+	instance_answers(fixture, starts_main(fixture, 3), REJECT);
+	asks(fixture, &ENTRY_FORK(.instance = 2));
+	instance_answers(fixture, 4, FAIL);
+	for (uint64_t id = 1; id <= 3; id++)
+		assert_stale(fixture, id, "workflow 4 has replaced it");
+	asks(fixture, &ENTRY_FORK(.instance = 4));
+	instance_answers(fixture, 5, RETURN);
+	assert_tells(fixture, STATES, "1|failed|1,2|failed|2,3|failed|3,4|failed|2,5|completed|2");
 }
 
 static void a_start_that_a_debounce_has_left_behind_does_not_run_later(void **state)
@@ -299,7 +315,8 @@ int main(void)
 		MACHINE_TEST(only_an_accepted_start_replaces_an_instance),
 		MACHINE_TEST(a_debounced_start_replaces_an_instance_with_the_arguments_that_are_accepted),
 		MACHINE_TEST(an_instance_does_not_run_again_after_a_later_start),
-		MACHINE_TEST(a_rejected_start_and_a_fork_leave_an_instance_the_newest),
+		MACHINE_TEST(a_rejected_start_leaves_an_instance_the_newest),
+		MACHINE_TEST(a_fork_counts_as_a_later_start),
 		MACHINE_TEST(a_start_that_a_debounce_has_left_behind_does_not_run_later),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
