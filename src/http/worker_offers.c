@@ -6,15 +6,16 @@
 
 #define OFFER_NAME_MAX 256
 #define OFFERS_SIZE_MAX (1u << 20)
+#define DECLARE_MS 3000 /* A worker whose start rules wait repeats its declaration at most this often. */
 
 /* The signature of an offer that is still to be pinned. It is told from an absent one by its address. */
 static char to_be_pinned[] = "";
 
-enum { OFFER_NAME, OFFER_WORKFLOW, OFFER_OPEN, OFFER_PARAMETERS, OFFER_SIGNATURE, OFFER_MEMBERS };
+enum { OFFER_NAME, OFFER_WORKFLOW, OFFER_OPEN, OFFER_PARAMETERS, OFFER_SIGNATURE, OFFER_CLAIM, OFFER_MEMBERS };
 
 static const struct parameter *const offer_members = PARAMETERS(
 	MEMBER("name", AS_TEXT, "", .required = true), MEMBER("workflow", AS_BOOL, ""), MEMBER("open", AS_BOOL, ""),
-	MEMBER("parameters", AS_ARRAY, ""), MEMBER("signature", AS_TEXT, ""));
+	MEMBER("parameters", AS_ARRAY, ""), MEMBER("signature", AS_TEXT, ""), MEMBER("claim", AS_TEXT, ""));
 
 static char *json_signature(struct exchange *exchange, const struct parameter_value *members)
 {
@@ -24,6 +25,8 @@ static char *json_signature(struct exchange *exchange, const struct parameter_va
 	json_write_bool(&json, "workflow", members[OFFER_WORKFLOW].number != 0);
 	json_write_bool(&json, "open", members[OFFER_OPEN].number != 0);
 	json_write_raw(&json, "parameters", members[OFFER_PARAMETERS].text);
+	if (members[OFFER_CLAIM].given)
+		json_write_slice(&json, "claim", members[OFFER_CLAIM].text);
 	json_end_object(&json);
 	char *signature = arena_string(&exchange->arena, buffer_slice(&text));
 	buffer_finish(&text);
@@ -37,7 +40,7 @@ static bool read_object(struct exchange *exchange, struct slice json, Clusterd__
 	if (!parameters_of_object(exchange, offer_members, json, members))
 		return false;
 	process->name = arena_string(&exchange->arena, members[OFFER_NAME].text);
-	if (members[OFFER_WORKFLOW].number || members[OFFER_PARAMETERS].given)
+	if (members[OFFER_WORKFLOW].number || members[OFFER_PARAMETERS].given || members[OFFER_CLAIM].given)
 		process->signature = json_signature(exchange, members);
 	else if (members[OFFER_SIGNATURE].given)
 		process->signature = members[OFFER_SIGNATURE].text.size != 0
@@ -121,7 +124,7 @@ static void write_pair(struct buffer *list, const char *process, const char *key
 
 /* The node knows only stored names. It refuses an offer with a tilde, so the advice of other namespaces is never
  * sent. */
-static struct slice ask_advice(struct http *http, const struct worker_offers *offers,
+static struct slice ask_advice(struct http *http, struct worker_offers *offers,
                                const Clusterd__Wire__OfferedProcess *process, struct buffer *warning)
 {
 	char text[NAME_PREFIX_SIZE];
@@ -132,6 +135,7 @@ static struct slice ask_advice(struct http *http, const struct worker_offers *of
 	struct slice signature = strchr(process->name, '~') == NULL ? node_worker_advice(http->node, &stored, &whole)
 	                                                            : SLICE("");
 	namespace_omit(prefix, buffer_slice(&whole), warning);
+	offers->rules_wait |= signature.size != 0 && node_worker_rules_wait(http->node, &stored);
 	buffer_finish(&whole);
 	mem_free(stored.name);
 	return signature;
@@ -163,6 +167,7 @@ bool offers_review(struct http *http, struct worker_offers *offers)
 	if (definitions == offers->definitions || offers->of_task)
 		return false;
 	offers->definitions = definitions;
+	offers->rules_wait = false;
 	bool pinned = offers_pin(http, offers);
 	for (size_t i = 0; i < offers->count; i++) {
 		buffer_clear(&message);
@@ -181,8 +186,12 @@ bool offers_review(struct http *http, struct worker_offers *offers)
 	return pinned;
 }
 
-void offers_write_advice(struct worker_offers *offers, struct json_writer *json)
+void offers_write_advice(struct worker_offers *offers, msec now, struct json_writer *json)
 {
+	if (offers->rules_wait && offers->declare_at <= now) {
+		json_write_bool(json, "declare", true);
+		offers->declare_at = now + DECLARE_MS;
+	}
 	if (offers->warn) {
 		json_begin_array(json, "warnings");
 		buffer_append_slice(json->out, buffer_slice(&offers->warnings));

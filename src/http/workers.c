@@ -183,7 +183,7 @@ static void respond(struct worker *worker)
 	json_write_bool(json, "drops", true);
 	json_write_bool(json, "successors", true);
 	json_write_bool(json, "sequences", true);
-	offers_write_advice(&worker->offers, json);
+	offers_write_advice(&worker->offers, now, json);
 	json_end_object(json);
 	worker->responses++;
 	worker->is_new = false;
@@ -662,11 +662,12 @@ const struct route worker_routes[] = {
 	             "args_types?:any,lineage?:string,retries_left?:integer,crashes?:integer,no_function?:boolean}],cancel:[string],"
 	             "timed_out?:[string],taken:[string],reset:boolean,"
 	             "protocol?:integer,retry_times?:boolean,keeping?:boolean,successors?:boolean,sequences?:boolean,"
-	             "drops?:boolean,warnings?:[{process:string,message:string}],signatures?:[{process:string,signature:string}]}",
+	             "drops?:boolean,declare?:boolean,warnings?:[{process:string,message:string}],"
+	             "signatures?:[{process:string,signature:string}]}",
 	 .parameters = PARAMETERS(
 		MEMBER("worker", AS_TEXT, "A random id that the worker keeps for its lifetime", .required = true),
 		MEMBER("processes", AS_ARRAY, "What it serves: names, or objects with a name and a signature", .required = true,
-		       .shape = "[string|{name:string,workflow?:boolean,open?:boolean,signature?:string,"
+		       .shape = "[string|{name:string,workflow?:boolean,open?:boolean,signature?:string,claim?:string,"
 		                "parameters?:[{name:string,type?:any,default?:any,optional?:boolean}]}]"),
 		MEMBER("concurrency", AS_NUMBER, "The number of calls that it may run in total", .required = true),
 		MEMBER("wait", AS_DURATION, "How long to wait for something to respond with; at most 60s"),

@@ -42,6 +42,8 @@ struct worker_offers {
 	struct buffer pinned;              /* the same, for the signatures that the worker does not know yet */
 	char *workflows;                   /* the scope of the worker's token; NULL: it has none */
 	char namespace[NAMESPACE_MAX + 1]; /* The names here lack its prefix. */
+	msec declare_at;                   /* The worker is not asked to repeat its declaration before this time. */
+	bool rules_wait;                   /* Its start rules wait for other workers to leave. */
 	bool warn;                         /* the worker does not know these warnings yet */
 	bool of_task;                      /* of a worker job: it gets the calls of its build, whatever is registered */
 };
@@ -52,7 +54,8 @@ bool offers_read(struct exchange *exchange, struct worker_offers *offers);
 bool offers_pin(struct http *http, struct worker_offers *offers);
 /* Compares the offers with the definitions, if those have changed. Returns true if that has changed an offer. */
 bool offers_review(struct http *http, struct worker_offers *offers);
-void offers_write_advice(struct worker_offers *offers, struct json_writer *json); /* members of a response */
+/* Writes members of a response. */
+void offers_write_advice(struct worker_offers *offers, msec now, struct json_writer *json);
 void offers_finish(struct worker_offers *offers);
 
 /* worker_logs.c */

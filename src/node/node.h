@@ -442,6 +442,8 @@ bool node_has_functions(struct node *node);
 uint64_t node_worker_definitions(struct node *node);
 /* Appends a warning if a worker with this offer would miss calls. Returns the newest version's signature, or "". */
 struct slice node_worker_advice(struct node *node, const Clusterd__Wire__OfferedProcess *offer, struct buffer *warning);
+/* Whether a worker with this offer must repeat its declaration; see workflow/code/rule_claims.h. */
+bool node_worker_rules_wait(struct node *node, const Clusterd__Wire__OfferedProcess *offer);
 /* More results wait than should: nothing is to be read of workers for now. */
 bool node_workers_wait(const struct node *node);
 

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import datetime
+import threading
 from typing import Any, Iterator
 
 import clusterd
@@ -139,6 +141,45 @@ def test_a_restarted_worker_of_an_earlier_deployment_takes_nothing_back(
     assert started_after(3, "new", "Added") == [4, 0, 2]
     monkeypatch.delenv("CLUSTERD_DECLARE_NEWEST")
     assert [started_after(4, "old"), started_after(3, "new", "Added")] == [[3, 0, 2], [4, 0, 2]]
+
+
+@contextlib.contextmanager
+def running(client: Client, name: str, event: str) -> Iterator[None]:
+    def count() -> int:
+        return sum(name in each["processes"] for each in client.transport.request("GET", "/v1/workers")["items"])
+
+    (program := clusterd.Worker(client)).workflow(name, on=event)(idle)
+    before, thread = count(), threading.Thread(target=program.run)
+    thread.start()
+    try:
+        until(lambda: count() > before)
+        yield
+    finally:
+        program.stop()
+        thread.join()
+
+
+def test_earlier_rules_wait_for_the_workers_that_have_the_newest_ones(
+    client: Client, caplog: pytest.LogCaptureFixture,
+) -> None:
+    with running(client, "Mixed", "mixed.old"):
+        pass
+    with contextlib.ExitStack() as newer:
+        newer.enter_context(running(client, "Mixed", "mixed.new"))
+        with running(client, "Mixed", "mixed.old"):
+            assert [client.emit("mixed.old").started, client.emit("mixed.new").started] == [0, 1]
+            assert "Mixed keeps the start rules of version 2" in caplog.text
+            newer.close()
+            until(lambda: client.emit("mixed.old").started == 1)
+            assert client.emit("mixed.new").started == 0
+
+
+def test_a_running_worker_answers_earlier_rules_that_did_not_wait(client: Client) -> None:
+    """They do not wait here because no worker has version 3. The same happens while a worker is disconnected."""
+    declare(client, "Absent", on="absent.old")
+    with running(client, "Absent", "absent.new"):
+        assert [declare(client, "Absent", on=event) for event in ("absent.other", "absent.old")] == [3, 4]
+        until(lambda: client.emit("absent.new").started == 1)
 
 
 def test_older_code_with_the_same_rules_does_not_replace_newer_code(client: Client) -> None:

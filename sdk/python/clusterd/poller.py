@@ -27,7 +27,7 @@ import socket
 import threading
 import time
 import uuid
-from typing import Any, Collection, Mapping
+from typing import Any, Callable, Collection, Mapping
 
 from .activations import Workflows, read_journal
 from .calls import Call, Result, Runner, failure, render
@@ -112,7 +112,7 @@ class Poller:
         self._former: Pinned | None = None  # Where it has moved from, and is still registered.
         self._preparation: asyncio.Future[Any] | None = None
         self._processes = [definition.offer() for definition in definitions.values()]
-        self._details = encode({"processes": self._processes, "host": socket.gethostname(), "pid": os.getpid()})[1:-1]
+        self.claim({}, lambda: None)
         allocation = os.environ.get("CLUSTERD_ALLOCATION", "")
         self._task = {"allocation": int(allocation)} if allocation.isdecimal() else {}
         self._held: dict[str, _Held] = {}
@@ -144,6 +144,14 @@ class Poller:
         self._failures = 0
         self._logs_at = 0.0
         self._linger_until = 0.0
+
+    def claim(self, claims: Mapping[str, str], declare_again: Callable[[], None]) -> None:
+        """Adds the claims from a declaration's response to the offers. Call it before `serve`."""
+        for each in self._processes:
+            if each["name"] in claims:
+                each["claim"] = claims[each["name"]]
+        self._details = encode({"processes": self._processes, "host": socket.gethostname(), "pid": os.getpid()})[1:-1]
+        self._declare_again = declare_again
 
     def stop(self) -> None:
         """The first call lets running calls finish. The second abandons them."""
@@ -448,6 +456,8 @@ class Poller:
             self._former = None
         if poll.node is self._pinned.node:
             self._has_response = True
+        if response.get("declare") and not self._stops:
+            self._declare_again()
         for warning in response.get("warnings", []):
             log.warning("%s: %s", warning["process"], Public(warning["message"]))
         # A lost response may have had `reset`. The delay keeps frequent errors from doubling the results that are sent.

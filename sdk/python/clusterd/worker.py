@@ -118,6 +118,7 @@ class Worker:
         self._limits = retirement.Limits(max_calls, max_memory, exit_when_stuck)
         self._has_retired = False
         self._stopped = False
+        self._repeat: asyncio.Future[None] | None = None  # The last repeat of the declaration.
         self._is_idle = False  # It has served and stopped, so `stop` has nothing to do.
 
     def __getstate__(self) -> dict[str, Any]:
@@ -288,6 +289,11 @@ class Worker:
             TypeError: An annotation or a default has no JSON form.
             APIError: The cluster refused them, for example because a name belongs to a .flow file.
         """
+        return list(self._send_declaration()["processes"])
+
+    declare = register
+
+    def _send_declaration(self, is_repeat: bool = False) -> Any:
         body: dict[str, Any] = {
             f"{kind}s": [
                 loose_declaration(each.declaration()) for each in self.definitions.values() if each.kind == kind
@@ -302,19 +308,17 @@ class Worker:
         elif program := os.environ.get("CLUSTERD_DECLARE_AS"):
             body["program"] = program
         elif not any(body.values()):
-            return []
-        if os.environ.get("CLUSTERD_DECLARE_NEWEST") == "1":
+            return {"processes": []}
+        if os.environ.get("CLUSTERD_DECLARE_NEWEST") == "1" and not is_repeat:
             body["newest"] = True
         client = self._connect()
         for each in [*body["workflows"], *body["tasks"]] if client._codec else ():
             if "schedule" in each:
                 each["schedule"] = client._coder.seal({**each["schedule"], "args": {}})
         response = client.transport.request("POST", "/v1/declarations", encode(body))
-        for found in response.get("diagnostics", []):
+        for found in [] if is_repeat else response.get("diagnostics", []):
             logs.log.warning("%s", logs.Public(found["message"]))
-        return list(response["processes"])
-
-    declare = register
+        return response
 
     def check(self, *, strict: bool = True) -> list[Mismatch]:
         """Replays every unfinished instance of this worker's workflows, without effects. This needs the role `read`.
@@ -451,7 +455,9 @@ class Worker:
             for each in pollers:
                 each.stop()
 
-        await self._declare()
+        claims = await self._declare()
+        for each in pollers:
+            each.claim(claims, self._declare_again)
         if self._connect()._coder.codec:
             logs.keep_private(self.definitions)
         self._stop = functools.partial(notify, asyncio.get_running_loop(), stop)
@@ -463,24 +469,34 @@ class Worker:
                 self._has_retired = True
                 retirement.exit_soon()
         finally:
-            self._stop = None
+            self._stop = self._repeat = None
 
-    async def _declare(self) -> None:
-        """Waits for a node."""
+    async def _declare(self) -> dict[str, str]:
+        """Waits for a node, and returns the claims on the start rules."""
         while not self._stopped:
-            declaring = in_thread(self.register)
+            declaring = in_thread(self._send_declaration)
             while not declaring.done() and not self._stopped:
                 await asyncio.wait([declaring], timeout=0.2)
             try:
-                if not declaring.cancel():
-                    declaring.result()
-                break
+                return {} if declaring.cancel() else dict(declaring.result().get("claims", {}))
             except UnavailableError as error:
                 logs.log.warning("cannot declare the worker's functions, retrying: %s", error)
             except APIError as error:
                 if error.status == 403 and not retirement.is_deployed():
                     break  # The cluster warns about any function that nobody else has declared.
                 raise
+        return {}
+
+    def _declare_again(self) -> None:
+        """The node asks for this for as long as the worker's start rules wait, so a failure needs no retry."""
+        def send() -> None:
+            try:
+                self._send_declaration(is_repeat=True)
+            except Error as error:
+                logs.log.warning("cannot repeat the declaration of the worker's functions: %s", error)
+
+        if self._repeat is None or self._repeat.done():
+            self._repeat = in_thread(send)
 
     def stop(self) -> None:
         """Stops accepting calls and lets the running ones finish. A second call abandons them. Safe from any thread.

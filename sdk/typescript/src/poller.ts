@@ -44,6 +44,7 @@ export interface Offered {
   name: string;
   workflow?: boolean;
   signature?: string;
+  claim?: string;
   parameters?: { name: string; optional: boolean }[];
 }
 
@@ -77,6 +78,7 @@ interface PollResponse {
   taken: CallId[];
   timed_out?: CallId[];
   reset: boolean;
+  declare?: boolean;
   warnings?: { process: string; message: string }[];
   signatures?: { process: string; signature: string }[];
 }
@@ -142,6 +144,7 @@ export class Poller {
   constructor(
     processes: Offered[],
     transport: Transport,
+    private readonly declareAgain: () => void,
     private readonly reporter?: Reporter,
   ) {
     this.#processes = processes.map((offered) => ({ ...offered }));
@@ -497,6 +500,7 @@ export class Poller {
     for (const held of response.timed_out?.map((call) => this.#held.get(call)) ?? [])
       if (!held?.isActivation) this.#report(held, { ...failed("", true), timedOut: true });
     for (const call of response.cancel) this.#forget(call);
+    if (response.declare) this.declareAgain();
     if (response.warnings) this.#warn(response.warnings);
     for (const { process, signature } of response.signatures ?? []) {
       const offered = this.#processes.find(({ name }) => name === process);

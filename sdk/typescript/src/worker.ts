@@ -151,6 +151,12 @@ async function validateForStep(schema: Schema, args: unknown, call: Call): Promi
   return result.value;
 }
 
+interface Registration {
+  processes: Definition[];
+  claims?: Record<string, string>;
+  diagnostics?: { message: string }[];
+}
+
 /**
  * Serves calls, and sends their heartbeats automatically. When a node has started the program as a `pool`, the worker
  * uses standard input and output instead of the client.
@@ -183,6 +189,7 @@ export class Worker {
   #serving = false;
   #leavesFunctions = false;
   #starting?: AbortController;
+  #isRepeating = false; // A repeat of the declaration is in progress.
 
   /** @throws RangeError if `concurrency` is less than 1, or `cache` is negative. */
   constructor({ client, concurrency = 16, cache = 1000, middleware = [], ...limits }: WorkerOptions = {}) {
@@ -340,16 +347,16 @@ export class Worker {
    * @returns The definitions, with their versions.
    * @throws ApiError if a name or setting is invalid, a name belongs to a .flow file, or the role is too low.
    */
-  declare(): Promise<Definition[]> {
-    return this.#declare();
+  async declare(): Promise<Definition[]> {
+    return (await this.#declare()).processes;
   }
 
   /** The same as `declare`. */
   register(): Promise<Definition[]> {
-    return this.#declare();
+    return this.declare();
   }
 
-  async #declare(signal?: AbortSignal): Promise<Definition[]> {
+  async #declare(signal?: AbortSignal, isRepeat = false): Promise<Registration> {
     const steps: object[] = [];
     const tasks: object[] = [];
     for (const [name, settings] of this.functions.settings) {
@@ -360,10 +367,10 @@ export class Worker {
     }
     const workflows = this.#declarations.map((each) => ({ ...each }));
     const program = (!isBuild() && process.env.CLUSTERD_DECLARE_AS) || undefined;
-    if (steps.length + workflows.length + tasks.length === 0 && !isBuild() && !program) return [];
+    if (steps.length + workflows.length + tasks.length === 0 && !isBuild() && !program) return { processes: [] };
     const pinned = isBuild() ? this.#pinned : undefined;
     const move = isBuild() ? Object.fromEntries(this.#moves) : undefined;
-    const newest = process.env.CLUSTERD_DECLARE_NEWEST === "1" ? { newest: true } : {};
+    const newest = process.env.CLUSTERD_DECLARE_NEWEST === "1" && !isRepeat ? { newest: true } : {};
     const { transport } = this.#connect();
     for (const each of transport.coder.codec ? ([...workflows, ...tasks] as { schedule?: object }[]) : [])
       each.schedule &&= await transport.coder.seal({ ...each.schedule, args: {} });
@@ -372,13 +379,21 @@ export class Worker {
       path: "/v1/declarations",
       body: encode({ steps, workflows, tasks, pinned, move, program, ...newest }),
     };
-    type Response = { processes: Definition[]; diagnostics?: { message: string }[] };
-    const { processes, diagnostics = [] } = await transport.retry(async (node) => {
+    const response = await transport.retry(async (node) => {
       signal?.throwIfAborted();
-      return readJson<Response>(await transport.open(node, request, signal));
+      return readJson<Registration>(await transport.open(node, request, signal));
     });
-    for (const { message } of diagnostics) console.error(`warning: ${message}`);
-    return processes;
+    if (!isRepeat) for (const { message } of response.diagnostics ?? []) console.error(`warning: ${message}`);
+    return response;
+  }
+
+  /** The node asks for this for as long as the worker's start rules wait, so a failure needs no retry. */
+  #declareAgain(signal: AbortSignal): void {
+    if (this.#isRepeating) return;
+    this.#isRepeating = true;
+    void this.#declare(signal, true)
+      .catch((error: Error) => signal.aborted || console.error(`repeating the declaration failed: ${error.message}`))
+      .finally(() => (this.#isRepeating = false));
   }
 
   /**
@@ -451,8 +466,8 @@ export class Worker {
       if (isPool) return await this.#servePool();
       const { signal } = (this.#starting = new AbortController());
       await watch();
-      await this.#tryToDeclare(signal);
-      if (!signal.aborted) await this.#poll();
+      const claims = await this.#tryToDeclare(signal);
+      if (!signal.aborted) await this.#poll(claims, signal);
     } finally {
       this.#starting?.abort();
       await this.#reporter?.finish();
@@ -462,12 +477,11 @@ export class Worker {
     }
   }
 
-  /** Waits for a node, or until the worker is stopped. */
-  async #tryToDeclare(signal: AbortSignal): Promise<void> {
+  /** Waits for a node, or until the worker is stopped. Returns the claims on the start rules. */
+  async #tryToDeclare(signal: AbortSignal): Promise<Map<string, string>> {
     while (!signal.aborted) {
       try {
-        await this.#declare(signal);
-        break;
+        return new Map(Object.entries((await this.#declare(signal)).claims ?? {}));
       } catch (error) {
         // With the role work, it serves what others have declared.
         if (signal.aborted || (error instanceof ApiError && error.status === 403 && !isBuild())) break;
@@ -476,6 +490,7 @@ export class Worker {
         await sleep(backoff(5));
       }
     }
+    return new Map();
   }
 
   #servePool(): Promise<void> {
@@ -486,12 +501,13 @@ export class Worker {
     return servePool(this.functions.handlers, slots);
   }
 
-  async #poll(): Promise<void> {
+  async #poll(claims: Map<string, string>, signal: AbortSignal): Promise<void> {
     const client = this.#connect();
     if (client.transport.coder.codec) keepOutputPrivate();
     // A limit must not end the process of a test.
     const slots = new Slots(this.#concurrency, this.functions.middleware, this.#testClient ? {} : this.#limits);
-    this.#poller = new Poller([...this.#offered.values()], client.transport, this.#reporter);
+    const offers = [...this.#offered.values()].map((each) => ({ ...each, claim: claims.get(each.name) }));
+    this.#poller = new Poller(offers, client.transport, () => this.#declareAgain(signal), this.#reporter);
     [slots.retire, slots.onFailure] = [this.#poller.retire, this.#poller.noteFailure];
     const host = new Host(this.functions, this.#cache, slots, client, this.#poller);
     try {

@@ -66,7 +66,8 @@ void command_print_sources(const Log__Entry *command, struct buffer *files, stru
 	attachments_print(command, &(struct registration){0}, attachments);
 }
 
-static void registration_print(const struct registration *registration, struct slice warnings, struct buffer *out)
+void registration_print(const struct machine *machine, const Log__Entry *command,
+                        const struct registration *registration, struct slice warnings, struct buffer *out)
 {
 	buffer_append_string(out, "{\"processes\":[");
 	for (uint32_t i = 0; i < registration->count; i++) {
@@ -78,6 +79,7 @@ static void registration_print(const struct registration *registration, struct s
 		buffer_format(out, ",\"is_new\":%s}", registration->entries[i].is_new ? "true" : "false");
 	}
 	buffer_append_string(out, "],");
+	program_print_claims(machine, command, registration, out);
 	append_field(out, "diagnostics", warnings);
 	buffer_append_char(out, '}');
 }
@@ -186,7 +188,7 @@ int apply_register(struct machine *machine, const Log__Entry *command, struct an
 			code = program_follow(machine, command, &registration);
 		declarations_warn(machine, &registration, &diagnostics);
 		buffer_clear(&machine->scratch);
-		registration_print(&registration, buffer_slice(&diagnostics), &machine->scratch);
+		registration_print(machine, command, &registration, buffer_slice(&diagnostics), &machine->scratch);
 		*ret_answer = (struct answer){.text = text_create(buffer_slice(&machine->scratch))};
 		registration_finish(&registration);
 	}

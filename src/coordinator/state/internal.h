@@ -195,6 +195,9 @@ int apply_register(struct machine *machine, const Log__Entry *command, struct an
  * which the answer says. */
 int register_unit(struct machine *machine, const Log__Entry *command, struct registration *ret_registration,
                   struct buffer *ret_diagnostics, struct answer *ret_answer);
+/* Appends the JSON that answers a registration. */
+void registration_print(const struct machine *machine, const Log__Entry *command,
+                        const struct registration *registration, struct slice warnings, struct buffer *out);
 /* registry_register_at with the command's files. It stores nothing in the catalog. */
 int register_command(struct machine *machine, const Log__Entry *command, bool dry_run,
                      struct registration *ret_registration, struct buffer *diagnostics, struct error *error);

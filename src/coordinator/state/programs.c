@@ -3,9 +3,12 @@
  * earlier code, but only the rollback has a run that no later one has succeeded. */
 #include "coordinator/state/programs.h"
 
+#include "base/json.h"
 #include "base/json_reader.h"
 #include "catalog/tables/event_waits.h"
+#include "coordinator/state/internal.h"
 #include "workflow/code/declaration.h"
+#include "workflow/code/rule_claims.h"
 #include "workflow/code/start_rules.h"
 
 #define RUNS_KEPT 1000 /* The catalog remembers this many runs of each program. */
@@ -75,6 +78,62 @@ int program_is_outdated(struct machine *machine, const Log__Entry *command, stru
 			buffer_string(&program.text));
 	program_finish(&program);
 	return outdated;
+}
+
+static bool follows_workers(const struct machine *machine, const Log__Entry *command)
+{
+	struct declarer program = {0};
+	bool follows = program_read(machine, command, &program) && program.run.size == 0;
+	program_finish(&program);
+	return follows;
+}
+
+void program_print_claims(const struct machine *machine, const Log__Entry *command,
+                          const struct registration *registration, struct buffer *out)
+{
+	if (!follows_workers(machine, command))
+		return;
+	buffer_append_string(out, "\"claims\":{");
+	for (uint32_t i = 0, count = 0; i < registration->count; i++) {
+		const struct definition *definition = registration->entries[i].definition;
+		if (definition->kind != DEFINITION_WORKFLOW)
+			continue;
+		buffer_append_string(out, count++ != 0 ? "," : "");
+		json_quote(out, definition->name);
+		buffer_append_char(out, ':');
+		claim_print(definition, out);
+	}
+	buffer_append_string(out, "},");
+}
+
+bool program_must_wait(struct machine *machine, const Log__Entry *command, rules_claimed *is_claimed,
+                       const void *context, struct buffer *response)
+{
+	struct registration registration;
+	struct buffer warnings = BUFFER_EMPTY;
+	struct declarer program = {0};
+	bool may_wait = program_read(machine, command, &program) && program.run.size == 0 && !program.as_newest;
+	program_finish(&program);
+	if (!may_wait || !find_earlier_versions(machine, command, &registration))
+		return false;
+	for (uint32_t i = 0; i < registration.count; i++) {
+		const struct definition *own = registration.entries[i].definition;
+		const struct definition *newest = registry_find(machine->registry, own->name, 0);
+		if (start_rules_hash(own->rules) != start_rules_hash(newest->rules) && is_claimed(context, newest))
+			buffer_format(
+				&warnings,
+				DECLARATION_PATH
+				":1:1: warning: %.*s keeps the start rules of version %u, which a connected worker "
+				"has; "
+				"a worker with these earlier rules applies them when all such workers have left\n",
+				SLICE_ARGS(own->name), newest->version);
+	}
+	bool waits = warnings.size != 0;
+	if (waits)
+		registration_print(machine, command, &registration, buffer_slice(&warnings), response);
+	registration_finish(&registration);
+	buffer_finish(&warnings);
+	return waits;
 }
 
 int program_follow(struct machine *machine, const Log__Entry *command, const struct registration *registration)

@@ -11,7 +11,8 @@
 #define BUNDLE_HELP "; the body is a .flow file, or a JSON object with files and attachments"
 #define DIAGNOSTICS "diagnostics:[" DIAGNOSTIC_SHAPE "]"
 #define DEFINITION "name:string,version:integer,kind:" DEFINITION_KIND_SHAPE ",signature:string"
-#define REGISTRATION_SHAPE "Registration{processes:[{" DEFINITION ",is_new:boolean}]," DIAGNOSTICS "}"
+#define REGISTRATION_SHAPE \
+	"Registration{processes:[{" DEFINITION ",is_new:boolean}],claims?:{*:string}," DIAGNOSTICS "}"
 #define BUNDLE_SHAPE "Bundle{files:" FILES_SHAPE ",attachments?:" FILES_SHAPE "}"
 #define DECLARATIONS_SHAPE                                                                                          \
 	"[Declaration{name:string,parameters?:[{name:string,type?:any,default?:any}],result?:any,settings?:object," \

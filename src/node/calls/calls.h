@@ -241,6 +241,8 @@ void worker_gone(struct node *node, uint64_t connection);
 bool worker_receipt_fits(const struct node *node, uint64_t worker, bool scoped, struct call_id call, uint64_t receipt);
 /* worker_list.c: appends the workers that the leader knows, as JSON. */
 void node_calls_list_workers(const struct node *node, const char *namespace, struct buffer *out);
+/* Whether one of those workers has the start rules of this version. */
+bool node_calls_claim_rules(const void *node, const struct definition *newest);
 
 /* Whether a step waits that a node with these tags, a JSON object, could run. */
 bool calls_await_node(const struct node *node, const char *tags);

@@ -3,6 +3,7 @@
 #include "node/calls/internal.h"
 
 #include "base/json_writer.h"
+#include "workflow/code/rule_claims.h"
 #include "workflow/code/signature.h"
 
 #include <inttypes.h>
@@ -58,6 +59,29 @@ void node_calls_list_workers(const struct node *node, const char *namespace, str
 	}
 	json_end_array(&json);
 	json_end_object(&json);
+}
+
+bool node_calls_claim_rules(const void *node, const struct definition *newest)
+{
+	const struct site *site;
+	TAILQ_FOREACH (site, &((const struct node *)node)->calls->sites.all, link) {
+		for (const struct site_worker *worker = site->workers; worker != NULL; worker = worker->hh.next) {
+			size_t count;
+			const struct offer *offers = dispatch_place_offers(worker->place, &count);
+			for (size_t i = 0; i < count; i++) {
+				if (slice_equal(offers[i].process, newest->name) &&
+				    claim_has_rules(offers[i].signature, newest))
+					return true;
+			}
+		}
+	}
+	return false;
+}
+
+bool node_worker_rules_wait(struct node *node, const Clusterd__Wire__OfferedProcess *offer)
+{
+	const struct definition *newest = registry_find(machine_registry(node->machine), slice_of(offer->name), 0);
+	return newest != NULL && claim_waits(slice_of(offer->signature), newest);
 }
 
 bool node_has_functions(struct node *node)

@@ -234,8 +234,8 @@ struct accepted {
 
 static int read_offer(struct arena *arena, struct slice signature, struct accepted *ret, struct error *error)
 {
-	enum { WORKFLOW, OPEN, PARAMETERS, COUNT };
-	static const char *const names[] = {"workflow", "open", "parameters", NULL};
+	enum { WORKFLOW, OPEN, PARAMETERS, CLAIM, COUNT };
+	static const char *const names[] = {"workflow", "open", "parameters", "claim", NULL};
 	struct slice values[COUNT];
 	int code = json_check(signature, error);
 	if (code == 0)

@@ -6,7 +6,7 @@
 #include "workflow/definitions/definition.h"
 
 /* An offer's signature is either the text of a definition's signature, or a JSON object with the members `workflow`,
- * `open` and `parameters`. That of a workflow begins with exactly these bytes. */
+ * `open`, `parameters` and `claim`. That of a workflow begins with exactly these bytes. */
 #define OFFER_OF_WORKFLOW "{\"workflow\":true"
 
 /* What the types "file" and "directory" mean. */

@@ -9,6 +9,8 @@
 #include "workflow/check/check_settings.h"
 #include "workflow/code/members.h"
 
+#include <xxhash.h>
+
 #define CONCURRENCY_MAX 1000
 #define EVENTS_MAX 64
 #define TIME_MAX ((int64_t)3650 * 86400000)
@@ -135,17 +137,14 @@ void start_rules_print(const struct start_rules *rules, struct buffer *out)
 		buffer_format(out, "\n# On event: %.*s", SLICE_ARGS(rules->events[i]));
 }
 
-bool start_rules_equal(const struct start_rules *one, const struct start_rules *other)
+uint64_t start_rules_hash(const struct start_rules *rules)
 {
-	struct buffer texts[2] = {BUFFER_EMPTY, BUFFER_EMPTY};
-	if (one != NULL)
-		start_rules_print(one, &texts[0]);
-	if (other != NULL)
-		start_rules_print(other, &texts[1]);
-	bool equal = slice_equal(buffer_slice(&texts[0]), buffer_slice(&texts[1]));
-	buffer_finish(&texts[0]);
-	buffer_finish(&texts[1]);
-	return equal;
+	struct buffer text = BUFFER_EMPTY;
+	if (rules != NULL)
+		start_rules_print(rules, &text);
+	uint64_t hash = XXH3_64bits(text.data, text.size);
+	buffer_finish(&text);
+	return hash;
 }
 
 int start_rules_check_scope(const struct definition *definition, struct slice prefix, struct slice patterns,

@@ -24,8 +24,8 @@ struct start_rules {
 int start_rules_read(struct arena *arena, struct slice flow, struct slice on_failure, struct slice on,
                      struct definition *definition, struct error *error);
 void start_rules_print(const struct start_rules *rules, struct buffer *out);
-/* Either may be NULL, which stands for no rules. */
-bool start_rules_equal(const struct start_rules *one, const struct start_rules *other);
+/* Equal rules have the same hash. NULL stands for no rules. */
+uint64_t start_rules_hash(const struct start_rules *rules);
 /* ERR_DENIED if the handler or an event of a definition is outside the patterns. */
 int start_rules_check_scope(const struct definition *definition, struct slice prefix, struct slice patterns,
                             struct error *error);

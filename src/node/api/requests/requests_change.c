@@ -1,6 +1,7 @@
 #include "node/api/access.h"
 #include "coordinator/state/instances/reuse.h"
 #include "coordinator/state/owners.h"
+#include "coordinator/state/programs.h"
 #include "node/api/consistency.h"
 #include "node/api/handlers.h"
 #include "node/api/namespace_files.h"
@@ -264,6 +265,17 @@ static bool check_commit(const struct request *request)
 	return false;
 }
 
+/* Returns true if it has answered the request, which then needs no command. */
+static bool postpone_declaration(const struct request *request, const Log__Entry *command)
+{
+	struct buffer text = BUFFER_EMPTY;
+	bool waits = program_must_wait(request->node->machine, command, node_calls_claim_rules, request->node, &text);
+	if (waits)
+		respond_names(request, buffer_slice(&text));
+	buffer_finish(&text);
+	return waits;
+}
+
 void request_register(const struct request *request)
 {
 	const Clusterd__Wire__Register *body = request->message->register_;
@@ -303,7 +315,7 @@ void request_register_as(const struct request *request, Log__Entry command)
 	if ((command_is_apply(&command) || check_commit(request)) && check_contents(request) &&
 	    check_line_ends(request, files, body->n_files) &&
 	    check_registration(request, &command, &names, &warnings) && !body->check_only && !body->plan &&
-	    request_attachments_ready(request)) {
+	    request_attachments_ready(request) && !postpone_declaration(request, &command)) {
 		Log__Audit audit = LOG_AUDIT(.object = to_bytes(buffer_slice(&names)));
 		command.audit = command.audit != NULL ? command.audit : &audit;
 		request_propose_warning(request, &command, buffer_slice(&warnings));
