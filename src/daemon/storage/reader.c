@@ -15,6 +15,7 @@
 #define OWN_THREADS 2
 #define PROBLEM_THREADS 1
 #define ALL_THREADS (QUERY_THREADS + SPARE_THREADS + OWN_THREADS + PROBLEM_THREADS)
+#define LEAVE_MS 2000 /* A stopping node waits this long for the queries that it has cancelled. */
 #define TURNS_MAX 64 /* that one thread is given in advance */
 
 /* What the threads read from. The jobs that they are at may outlive the reader: who is the last closes it. */
@@ -177,8 +178,10 @@ void reader_destroy(struct reader *reader)
 	struct reader_job *job;
 	if (reader == NULL)
 		return;
-	LIST_FOREACH(job, &reader->given, link)
+	LIST_FOREACH (job, &reader->given, link) {
 		pool_claim_release(&job->accepted);
+		job->unwanted = true;
+	}
 	pthread_mutex_lock(&reader->source->lock);
 	while ((job = TAILQ_FIRST(&reader->source->queue)) != NULL) {
 		TAILQ_REMOVE(&reader->source->queue, job, queued);
@@ -189,6 +192,9 @@ void reader_destroy(struct reader *reader)
 	for (size_t i = 0; i < ALL_THREADS; i++)
 		thread_leave(&reader->queries[i], turn_drop);
 	thread_leave(&reader->copies, job_drop);
+	/* An open connection keeps the WAL from being removed, and the node then stops without a checksum of its catalog. */
+	for (int waited = 0; waited < LEAVE_MS && reader->source->users > 1; waited++)
+		usleep(1000);
 	source_leave(reader->source);
 	mem_free(reader->copy_directory);
 	mem_free(reader);

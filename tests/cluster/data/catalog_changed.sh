@@ -93,7 +93,10 @@ edit lone "CREATE INDEX report ON kv (value); ANALYZE; VACUUM"
 restart lone
 until_true "the only server starts after maintenance" serves lone kv get db
 same "it has kept its catalog, with the index" "$(of lone sql -o jsonl "SELECT name FROM sqlite_schema WHERE name = 'report'")" '{"name":"report"}'
+of lone sql "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n, kv" >/dev/null 2>&1 &
+sleep 0.5 # The query must not keep the stopping node from noting the catalog's checksum.
 stop_member lone
+wait $!
 edit lone "ANALYZE"
 perl -0777 -pi -e 's/prod/prof/g' "$work/lone/catalog.db"
 restart lone
