@@ -54,6 +54,7 @@ WRITERS = {
     "killed_below": ("File", f"timeout 300 {KILLED} &", 'output = "made"'),
     "failed": ("File", "sh -c 'exec >made; sleep 2; exit 3' &", 'output = "made"'),
     "failed_substitution": ("File", "echo cut > >(sh -c 'cat; sleep 2; exit 3' >made)", 'output = "made"'),
+    "job": ("File", "timeout 300 sh -c 'printf la; sleep 6; echo te' & sleep 0.5", 'stdout = file  output = "made"'),
     "waited": ("File", "sh -c 'sleep 0.3; echo late' >made & (true) & wait", 'output = "made"'),
     "waited_in_vain": ("File", "sh -c 'exit 3' >made & (true) & (sleep 0.3); wait", 'output = "made"'),
     "path": ("Path", "setsid sh -c 'sleep 0.8; echo late' >SHARED &", 'output = "SHARED"'),
@@ -261,6 +262,7 @@ class CommandProcesses(FileTest):
         shared.mkdir()
         shared.chmod(0o777)
         for name, (result, script, more) in WRITERS.items():
+            script += "\ndisown -a" * (not name.startswith("job"))  # Otherwise the script itself waits for them.
             more += f'  writable = ["{shared}"]' * (result == "Path" and "sandbox" in settings)
             steps[name] = f"{result} {{ script = {json.dumps(script)}  {more}".replace("SHARED", f"{shared}/{name}")
         (self.root / "steps.flow").write_text("import File import Path" + "".join(
@@ -295,7 +297,7 @@ class CommandProcesses(FileTest):
         script = f"setsid sh -c 'until [ -e {marker} ]; do sleep 0.1; done; echo 1' >out &"
         (self.root / "waits.flow").write_text(f"""
             process Plain() -> Number {{ script = "{script}"  result = "out"  retries = 0  timeout = {13 * SLOWNESS}s }}
-            process Scheduled = Plain {{ script = "sleep 6.5; {script}"  cpu = 0.01 }}
+            process Scheduled = Plain {{ script = "sleep 6.5; {script} disown"  cpu = 0.01 }}
             workflow Main() -> Number {{ Plain() + Scheduled() }}""")
         process = self.clusterctl("run", "waits.flow", errors=subprocess.PIPE)
         with process.stderr:

@@ -28,9 +28,13 @@ static bool is_word_byte(char byte)
 	return literal_is_word(byte) || byte == '-';
 }
 
-/* Only a script that has the word `wait` pays for the trap that tracks its jobs. */
-static bool has_wait(const char *text)
+/* Only a script that has the word `wait`, or an & outside &&, |& and redirections, pays for the trap that tracks its jobs. */
+static bool may_have_jobs(const char *text)
 {
+	for (const char *at = text; (at = strchr(at, '&')) != NULL; at++) {
+		if ((at == text || strchr("&|<>", at[-1]) == NULL) && at[1] != '&' && at[1] != '>')
+			return true;
+	}
 	for (const char *at = text; (at = strstr(at, "wait")) != NULL; at++) {
 		if ((at == text || !is_word_byte(at[-1])) && !is_word_byte(at[4]))
 			return true;
@@ -80,7 +84,7 @@ struct command_word *script_command(const struct definition *definition, struct 
                                     uint32_t *ret_count)
 {
 	struct buffer whole = BUFFER_EMPTY;
-	const bool waits = has_wait(arena_string(arena, text));
+	const bool waits = may_have_jobs(arena_string(arena, text));
 	buffer_append_string(&whole, strict_subshells);
 	if (waits) /* As an argument, strict_wait.sh leaves the script's line numbers as they are. */
 		buffer_append_string(&whole, "exec 253<&-; BASH_ARGV0=script; eval \"$1\"; shift; ");

@@ -1,5 +1,6 @@
 # shellcheck shell=bash
-# A script that uses `wait` evaluates this file first, so that `wait` succeeds only if it has seen each of its jobs succeed.
+# A script with background jobs evaluates this file first. Its `wait` then succeeds only if it has seen each of its jobs
+# succeed, and the script ends with a `wait` for the jobs that it has not killed.
 #
 # Bash drops a finished job from its list if a signal has killed the job, if `jobs` has shown it, and within $(...). It then
 # remembers only the code of the job's last process, which says too little about a pipe. So a DEBUG trap notes each job by
@@ -10,16 +11,17 @@
 : &
 # shellcheck disable=SC2218 # This is the builtin.
 command wait $!
+exec 252>&2
 CHILD_MAX=32768 _newest=$! _self=$$
 # The index is the id of a job's first process. A subshell inherits the arrays, so _shell says whose job it is.
-_shell=() _last=() _saved=()
+_shell=() _last=() _saved=() _killed=()
 # The index is a value of $!. A loose one is in no job: it is a process substitution, or a part of a pipe that is being
 # started or has already been dropped.
 _first=() _loose=()
 
 # The option -h only spares the job a SIGHUP, which a script never sends.
 _is_listed() { command disown -h "$1" 2>/dev/null; }
-_is_alive() { kill -0 "$1" 2>/dev/null; }
+_is_alive() { command kill -0 "$1" 2>/dev/null; }
 
 # A loose process that has ended counts as a job whose last process is unknown.
 _sort_loose() {
@@ -34,21 +36,22 @@ _sort_loose() {
 }
 
 _note_job() {
-	local IFS=$'\n' _id _known=$_newest
+	local IFS=$'\n' _id _listed _known=$_newest
 	_newest=$!
 	if ((BASHPID != _self)); then # A new subshell has inherited $!, unless it has already started a job.
 		_self=$BASHPID _loose=()
 		(($! != _known)) && _is_listed $! || return 0
 	fi
+	! _is_listed $! || _listed=$(jobs -p) # This substitution can make bash drop the job.
 	_is_listed $! || { _loose[$!]=1 && return; }
 	_sort_loose
-	for _id in $(jobs -p); do # The trap does not run between two jobs that are subshells.
+	for _id in $_listed; do # The trap does not run between two jobs that are subshells.
 		: "${_shell[_id]=$BASHPID}"
 	done
 	_shell[_id]=$BASHPID _last[_id]=$! _first[$!]=$_id
 }
 
-_forget() { unset "_first[${_last[$1]-0}]" "_shell[$1]" "_last[$1]" "_saved[$1]" "_loose[$1]"; }
+_forget() { unset "_first[${_last[$1]-0}]" "_shell[$1]" "_last[$1]" "_saved[$1]" "_loose[$1]" "_killed[$1]"; }
 
 # Reads the results of the finished pipes before `jobs` drops them.
 _save_pipes() {
@@ -93,7 +96,9 @@ _await() { # IGNORED_CODES ID...
 			_failure=1 _cause="a signal has killed a program of a background pipe, or bash has forgotten how the pipe ended,"
 			_cause+=" as it does within \$(...); it remembers a pipe that is written as (a | b) &"
 			_is_silent=
-		elif [[ " 0 $1 " != *" $_code "* ]] && ((_code != 141 || ${_last[_id]-1} != 0)); then
+		elif ((${_last[_id]-1} == 0 && (_code < 128 || _code == 141))); then
+			: # It was a process substitution, which reports its own failure.
+		elif [[ " 0 $1 " != *" $_code "* ]]; then
 			_failure=$_code _cause="a background command has failed with the exit code $_code"
 		fi
 		_forget "$_id"
@@ -120,15 +125,14 @@ _wait_for_all() {
 	shopt -s lastpipe
 	jobs -p | _await_all || _code=$? # At the end of a pipe, bash drops no job from its list.
 	shopt $_restore lastpipe
-	((_code == 0)) || return $_code
-	command wait
+	return $_code
 }
 
 wait() {
 	local - IFS=$' \n' _failure=0 _cause _is_silent=$*
 	set +mx
 	case $#:$* in
-	0:) _wait_for_all || return ;;
+	0:) _wait_for_all && command wait || return ;;
 	*-n* | *-fn*) _taking 1 wait "$@" || return ;;
 	*:*[!0-9\ ]* | *:) _taking $# wait "$@" || return ;;
 	*) _await "" "$@" || return ;;
@@ -137,17 +141,72 @@ wait() {
 	return $_failure
 }
 
-disown() { _taking "${#_shell[@]}" disown "$@"; }
+disown() {
+	(($# > 0)) || ! _is_listed $! || set -- $! # A short job is no longer the current one when it has been noted.
+	_taking "${#_shell[@]}" disown "$@"
+}
+
+# A job that the script has told to end may end with any code.
+kill() {
+	local _id
+	[[ ${1-} == -0 ]] || for _id; do
+		[[ $_id != %* ]] || _id=$(jobs -p "$_id" 2>&- || :)
+		[[ ! $_id || $_id == *[!0-9]* ]] || _killed[${_first[_id]-$_id}]=1
+	done
+	command kill "$@"
+}
+
+# The script's own EXIT trap runs between these two functions, so it can still stop a job.
+_before_exit() {
+	_exit_code=$?
+	# shellcheck disable=SC2317 # That trap may call it.
+	exit() {
+		_exit_code=${1-$_exit_code}
+		_after_exit
+		command exit "$_exit_code"
+	}
+	return "$_exit_code"
+}
+
+# The first line of its output is WRITERS_NOTICE of process/writers.h, which `clusterctl run` shows.
+_after_exit() {
+	local - IFS=$' \n' _id _name _running _failure=0 _cause _is_silent
+	[[ $_exit_code == 0 && $BASHPID == "$$" && $- == *e* ]] || return 0
+	set +mx +f
+	# A job that reads from the script, such as a coprocess or tee on a named pipe, must see the end of its input.
+	exec >&252 2>&252
+	for _name in /dev/fd/*; do
+		_id=${_name##*/}
+		((_id < 3 || _id > 251)) || exec {_id}>&-
+	done
+	for _id in "${!_killed[@]}"; do _shell[_id]=0; done
+	for _id in $(jobs -rp); do
+		[[ -v _killed[_id] ]] || ! read -r _name 2>&- <"/proc/$_id/comm" || _running+="${_running+,} $_name ($_id)"
+	done
+	[[ ! -v _running ]] || echo "clusterd: the command has exited; waiting for its background processes:$_running" >&2
+	_wait_for_all || command exit
+	((_failure == 0)) || { echo "$0: $_cause" >&2 && command exit "$_failure"; }
+}
+
+_hook_exit() {
+	local _words _head='_before_exit && :; ' _tail=$'\n_after_exit'
+	eval "_words=($(command trap -p EXIT))"
+	_words[2]=${_words[2]-} _words[2]=${_words[2]//"$_head"/}
+	# shellcheck disable=SC2064 # The trap includes the script's command.
+	command trap "$_head${_words[2]//"$_tail"/}$_tail" EXIT
+}
 
 # Under `set -T`, a RETURN trap would also run whenever an inner function returns.
 trap() {
 	if (($# > 1)) && [[ ${!#} == RETURN ]]; then
-		echo "$0: line ${BASH_LINENO[0]}: a script that uses wait cannot trap RETURN; trap EXIT in a subshell instead" >&2
+		echo "$0: line ${BASH_LINENO[0]}: a script with background jobs cannot trap RETURN; trap EXIT in a subshell instead" >&2
 		exit 2
 	fi
 	# shellcheck disable=SC2064 # The caller has quoted the command.
-	command trap "$@"
+	command trap "$@" || return
+	((BASHPID != $$)) || _hook_exit
 }
 
 set -T
+# The function above also installs the EXIT trap.
 trap '{ (($! == _newest && BASHPID == _self)) || _note_job; case "$BASH_COMMAND " in "jobs -"[pr]*) ;; "jobs "*) _save_pipes ;; esac; } 2>&-' DEBUG
