@@ -4,12 +4,14 @@
 #include "base/memory.h"
 #include "base/name_map.h"
 #include "command.h"
+#include "process/path_stamp.h"
 #include "records/path_check.h"
 #include "queries/request_builder.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <xxhash.h>
@@ -22,7 +24,7 @@ struct member {
 /* A group has the entries whose paths begin with one text that ends with a dot. */
 struct group {
 	const struct member *members;
-	const char *digest; /* It is NULL until a file needs it. */
+	uint64_t digest; /* It is 0 until a file needs it. */
 };
 
 static struct name_map directories, groups;
@@ -61,26 +63,22 @@ static void list_directory(struct slice parent)
 	closedir(directory);
 }
 
-/* The hashes are added up, so their order does not matter. Only a regular file has a size and a time here. */
-static const char *digest_members(const struct member *member)
+/* The hashes are added up, so their order does not matter. An entry that cannot be read counts only by its name. */
+static uint64_t digest_members(const struct member *member)
 {
 	uint64_t sum = 0;
-	char text[32];
 	for (; member != NULL; member = member->next) {
-		struct stat status;
-		if (stat(member->path, &status) != 0 || !S_ISREG(status.st_mode))
-			status = (struct stat){0};
-		char *facts = mem_format("%lld %lld.%ld %s", (long long)status.st_size,
-		                         (long long)status.st_mtim.tv_sec, status.st_mtim.tv_nsec, member->path);
+		struct path_stamp stamp;
+		char *facts = mem_format("%s %s", path_stamp_take(member->path, &stamp) == 0 ? stamp.text : "",
+		                         member->path);
 		sum += XXH3_64bits(facts, strlen(facts));
 		mem_free(facts);
 	}
-	snprintf(text, sizeof text, "%c%016" PRIx64, PATH_COMPANIONS, sum);
-	return arena_string(&groups.arena, slice_of(text));
+	return sum;
 }
 
 /* A file with an extension is in its own group. It stays in the digest, so that all files of a group can share that. */
-const char *companions_digest(const char *path)
+static uint64_t digest_group(const char *path)
 {
 	const char *name = strrchr(path, '/') + 1, *dot = strrchr(name + 1, '.');
 	struct slice parent = {path, (size_t)(name - path)};
@@ -90,8 +88,19 @@ const char *companions_digest(const char *path)
 	struct group *group = unconst(name_map_get(&groups, slice_of(prefix)));
 	mem_free(prefix);
 	if (group == NULL || (dot != NULL && group->members->next == NULL))
-		return "";
-	if (group->digest == NULL)
+		return 0;
+	if (group->digest == 0)
 		group->digest = digest_members(group->members);
 	return group->digest;
+}
+
+const char *companions_digest(const char *path)
+{
+	char target[PATH_MAX], text[32];
+	struct stat status;
+	uint64_t sum = digest_group(path);
+	if (lstat(path, &status) == 0 && S_ISLNK(status.st_mode) && realpath(path, target) != NULL)
+		sum += digest_group(target);
+	snprintf(text, sizeof text, "%c%016" PRIx64, PATH_COMPANIONS, sum);
+	return sum != 0 ? arena_string(&groups.arena, slice_of(text)) : "";
 }
