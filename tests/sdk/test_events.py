@@ -6,6 +6,7 @@ import contextlib
 import dataclasses
 import datetime
 import threading
+import time
 from typing import Any, Iterator
 
 import clusterd
@@ -180,6 +181,19 @@ def test_a_running_worker_answers_earlier_rules_that_did_not_wait(client: Client
     with running(client, "Absent", "absent.new"):
         assert [declare(client, "Absent", on=event) for event in ("absent.other", "absent.old")] == [3, 4]
         until(lambda: client.emit("absent.new").started == 1)
+
+
+def test_later_rules_do_not_wait_for_earlier_ones(client: Client) -> None:
+    assert [declare(client, "Ranked", on=event) for event in ("ranked.old", "ranked.new")] == [1, 2]
+    with running(client, "Ranked", "ranked.old"), running(client, "Ranked", "ranked.new"):
+        assert [client.emit("ranked.old").started, client.emit("ranked.new").started] == [0, 1]
+
+
+def test_a_new_leader_restores_no_rules_before_it_knows_the_workers() -> None:
+    began = time.monotonic()
+    with Node() as node:
+        assert [declare(node.client, "Early", on=event) for event in ("a", "b", "a")] == [1, 2, 3]
+        assert time.monotonic() - began >= 3
 
 
 def test_older_code_with_the_same_rules_does_not_replace_newer_code(client: Client) -> None:

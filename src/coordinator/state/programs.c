@@ -119,14 +119,13 @@ bool program_must_wait(struct machine *machine, const Log__Entry *command, rules
 	for (uint32_t i = 0; i < registration.count; i++) {
 		const struct definition *own = registration.entries[i].definition;
 		const struct definition *newest = registry_find(machine->registry, own->name, 0);
-		if (start_rules_hash(own->rules) != start_rules_hash(newest->rules) && is_claimed(context, newest))
-			buffer_format(
-				&warnings,
-				DECLARATION_PATH
-				":1:1: warning: %.*s keeps the start rules of version %u, which a connected worker "
-				"has; "
-				"a worker with these earlier rules applies them when all such workers have left\n",
-				SLICE_ARGS(own->name), newest->version);
+		if (claim_rank(own) < claim_rank(newest) &&
+		    start_rules_hash(own->rules) != start_rules_hash(newest->rules) && is_claimed(context, newest))
+			buffer_format(&warnings,
+			              DECLARATION_PATH
+			              ":1:1: warning: %.*s keeps the start rules of version %u while a connected "
+			              "worker has them; to roll back at once, set CLUSTERD_DECLARE_NEWEST=1\n",
+			              SLICE_ARGS(own->name), newest->version);
 	}
 	bool waits = warnings.size != 0;
 	if (waits)

@@ -241,7 +241,9 @@ void worker_gone(struct node *node, uint64_t connection);
 bool worker_receipt_fits(const struct node *node, uint64_t worker, bool scoped, struct call_id call, uint64_t receipt);
 /* worker_list.c: appends the workers that the leader knows, as JSON. */
 void node_calls_list_workers(const struct node *node, const char *namespace, struct buffer *out);
-/* Whether one of those workers has the start rules of this version. */
+/* This is false on a new leader, until the workers have had time to return. */
+bool node_calls_know_workers(const struct node *node);
+/* Whether a worker has the start rules of this version, or may have them for all that the leader knows. */
 bool node_calls_claim_rules(const void *node, const struct definition *newest);
 
 /* Whether a step waits that a node with these tags, a JSON object, could run. */

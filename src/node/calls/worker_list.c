@@ -61,9 +61,17 @@ void node_calls_list_workers(const struct node *node, const char *namespace, str
 	json_end_object(&json);
 }
 
+bool node_calls_know_workers(const struct node *node)
+{
+	const struct sites *sites = &node->calls->sites;
+	return sites->settled && node->host->clock.now(node->context) >= sites->leading_since + WORKER_BACK_MS;
+}
+
 bool node_calls_claim_rules(const void *node, const struct definition *newest)
 {
 	const struct site *site;
+	if (!node_calls_know_workers(node))
+		return true;
 	TAILQ_FOREACH (site, &((const struct node *)node)->calls->sites.all, link) {
 		for (const struct site_worker *worker = site->workers; worker != NULL; worker = worker->hh.next) {
 			size_t count;

@@ -44,5 +44,5 @@ bool claim_has_rules(struct slice signature, const struct definition *newest)
 bool claim_waits(struct slice signature, const struct definition *newest)
 {
 	enum likeness found = compare(signature, newest);
-	return found == SAME_VERSION || (found == UNLIKE && newest->restores_rules);
+	return found == SAME_VERSION || (found == UNLIKE && newest->restores != 0);
 }

@@ -9,6 +9,12 @@
 #include "base/buffer.h"
 #include "workflow/definitions/definition.h"
 
+/* Rules wait only for those of a higher rank. So the result does not depend on the order in which workers declare them. */
+static inline uint32_t claim_rank(const struct definition *definition)
+{
+	return definition->restores != 0 ? definition->restores : definition->version;
+}
+
 /* Appends a JSON string. */
 void claim_print(const struct definition *declared, struct buffer *out);
 /* Whether the offer with this signature claims the rules of `newest`. */

@@ -206,7 +206,8 @@ struct definition {
 	uint32_t signal_count;
 	bool scoped;                      /* workflows: it, or one that it calls, has try, race, undo or with */
 	bool declared;                    /* by a worker, and not in a .flow file */
-	bool restores_rules;              /* It repeats an earlier version only because that has other start rules. */
+	bool came_with_workflow;          /* The .flow files that registered it also have a workflow. */
+	uint32_t restores;                /* This is the earlier version that it repeats for its start rules, or 0. */
 	bool open;                        /* it takes any object as its arguments */
 	enum duty duty;
 	const struct definition *duties;  /* declared workflows, which have no program: a process for each duty */

@@ -4,6 +4,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "workflow/code/declaration.h"
+#include "workflow/code/rule_claims.h"
 #include "workflow/code/schedule.h"
 #include "workflow/code/start_rules.h"
 #include "workflow/code/signature.h"
@@ -131,9 +132,9 @@ int registry_declare_unit(struct registry *registry, uint64_t version, struct un
 		const struct definition *same = registry_find_declared(registry, definition);
 		const struct definition *newest = registry_find(registry, definition->name, 0);
 		/* Only the newest version's start rules apply, and they must be those of the code that runs. */
-		definition->restores_rules = same != NULL && !as_newest &&
-		                             start_rules_hash(same->rules) != start_rules_hash(newest->rules);
-		if (same != newest && (as_newest || definition->restores_rules))
+		if (same != NULL && !as_newest && start_rules_hash(same->rules) != start_rules_hash(newest->rules))
+			definition->restores = claim_rank(same);
+		if (same != newest && (as_newest || definition->restores != 0))
 			same = NULL;
 		/* The same code with an older SDK must not take the type File away from its callers. */
 		if (same == NULL && !as_newest && newest != NULL && newest->plain != NULL &&

@@ -270,7 +270,9 @@ static bool postpone_declaration(const struct request *request, const Log__Entry
 {
 	struct buffer text = BUFFER_EMPTY;
 	bool waits = program_must_wait(request->node->machine, command, node_calls_claim_rules, request->node, &text);
-	if (waits)
+	if (waits && !node_calls_know_workers(request->node))
+		request_refuse(request, ERR_BUSY, "the new leader does not know yet whether a worker has newer start rules; try again");
+	else if (waits)
 		respond_names(request, buffer_slice(&text));
 	buffer_finish(&text);
 	return waits;
