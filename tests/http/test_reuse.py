@@ -267,6 +267,12 @@ class Reuse(FileTest):
         for name in "packed.fa.gz", "packed.dict":
             (self.root / name).write_text("x")
             self.assertEqual(self.ran(), ["Beside"], name)
+        (self.root / "linked.idx").mkdir()
+        (self.root / "linked.fa").symlink_to("ref.fa")
+        self.command = ("run", "beside.flow", "linked.fa", "--resume")
+        for size, name in enumerate(("linked.idx/part", "linked.idx/part", "ref.fa.fai"), 10):
+            (self.root / name).write_text("x" * size)
+            self.assertEqual([self.ran(), self.ran()], [["Beside"], []], name)
 
     def test_a_path_that_changes_during_a_step_gives_nothing_to_reuse(self):
         self.write("[file]")
@@ -352,6 +358,23 @@ class Reuse(FileTest):
         self.write("Broken(Salt(file))", 'process Broken(file: File, n: Number = 1) -> File { exec = ["true"] }')
         self.run_ok("process", "register", self.command[1])
         self.assertRegex(retry(), f"does not use the newest {self.name}, Broken, .*--resume")
+
+    def test_a_retry_never_calls_the_process_of_another_pipeline(self):
+        def register(workflow, word):
+            (self.root / "main.flow").write_text(f"""
+                process Filter() -> () {{ exec = ["false", "{word}"]  retries = 0 }}
+                workflow {workflow}() -> () {{ Filter() }}""")
+            self.run_ok("process", "register", "main.flow")
+
+        register("Rna", "rna")
+        self.run_failing("run", "main.flow", "--key", "rna")
+        register("Chip", "chip")
+        for command in ("retry", "rna"), ("fork", "rna", "--from", "1"):
+            self.assertIn("Rna would call Filter@2, which was registered with", self.run_failing("workflow", *command))
+        self.run_ok("workflow", "retry", "rna", "--same-versions")
+        self.run_failing("workflow", "wait", "rna")
+        register("Rna", "fixed")
+        self.assertIn("Filter@3 instead of @1", self.node.ctl("workflow", "retry", "rna").stderr)
 
     def test_dry_run_names_a_rerun_of_other_code(self):
         for word, options in ("mine", ()), ("theirs", ("--rerun", "Own")), ("mine", None):

@@ -56,6 +56,11 @@ int catalog_replace_older(struct catalog *catalog, struct slice queue, uint64_t 
 	return STATEMENT_RUN(catalog, STATEMENT_REPLACED_OLDER, sql_name(queue), sql_number(successor));
 }
 
+int catalog_instance_set_queue(struct catalog *catalog, uint64_t id, struct slice queue)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_INSTANCE_SET_QUEUE, sql_number(id), sql_name(queue));
+}
+
 int catalog_queue_ancestor(struct catalog *catalog, struct slice queue, uint64_t id, uint64_t *ret_id)
 {
 	return STATEMENT_NUMBER(catalog, STATEMENT_QUEUE_ANCESTOR, ret_id, sql_name(queue), sql_number(id));

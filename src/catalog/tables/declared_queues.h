@@ -16,9 +16,10 @@ int catalog_queue_older(struct catalog *catalog, struct slice queue, uint64_t id
 int catalog_queue_newer(struct catalog *catalog, struct slice queue, uint64_t id, uint64_t *ret_id);
 int catalog_replaced_put(struct catalog *catalog, uint64_t id, uint64_t successor);
 int catalog_replaced_read(struct catalog *catalog, uint64_t id, uint64_t *ret_successor);
-/* Records `successor` for the older instances of the queue that have none, finished or not, unless it is a fork. It searches
+/* Records `successor` for the older instances of the queue that have none, finished or not. It searches
  * only back to the last instance that has a newer successor, because all before that one have a successor too. */
 int catalog_replace_older(struct catalog *catalog, struct slice queue, uint64_t successor);
+int catalog_instance_set_queue(struct catalog *catalog, uint64_t id, struct slice queue);
 /* Finds an instance of the queue among `id` and the instances that await it, directly or through others. */
 int catalog_queue_ancestor(struct catalog *catalog, struct slice queue, uint64_t id, uint64_t *ret_id);
 /* Gives the time of the first start after `after` if there are at least `count` such starts, and otherwise 0. */

@@ -83,6 +83,7 @@
 	  " INDEXED BY rate_value_window_queue WHERE process = ?1 AND " SQL_IS_RATE_OF_QUEUE " AND value = ?2 AND time_ms > ?3") \
 	X(STATEMENT_QUEUE_NEWER, "SELECT instance FROM queue_entry INDEXED BY queue_entry_order" \
 	  " WHERE queue = ?1 AND instance > ?2 ORDER BY position DESC LIMIT 1") \
+	X(STATEMENT_INSTANCE_SET_QUEUE, "UPDATE pi_instance SET queue = ?2 WHERE id = ?1") \
 	X(STATEMENT_REPLACED_PUT, "INSERT INTO replaced_instance VALUES (?1, ?2)") \
 	X(STATEMENT_REPLACED_READ, "SELECT successor FROM replaced_instance WHERE instance = ?1") \
 	X(STATEMENT_REPLACED_OLDER, "INSERT OR IGNORE INTO replaced_instance SELECT id, ?2 FROM pi_instance" \

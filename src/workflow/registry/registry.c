@@ -417,9 +417,16 @@ static void keep_unit(struct registry *registry, struct unit *take_unit, bool dr
 	take_unit->next = registry->units;
 	registry->units = take_unit;
 	registry->since = take_unit->since;
+	bool has_workflow = false;
 	for (uint32_t i = 0; i < registration->count; i++)
-		if (registration->entries[i].is_new)
-			add_definition(registry, registration->entries[i].definition);
+		has_workflow |= registration->entries[i].definition->program != NULL;
+	for (uint32_t i = 0; i < registration->count; i++) {
+		const struct definition *definition = registration->entries[i].definition;
+		if (!registration->entries[i].is_new)
+			continue;
+		((struct definition *)(uintptr_t)definition)->came_with_workflow = has_workflow;
+		add_definition(registry, definition);
+	}
 	for (struct overrides *overrides = take_unit->overrides; overrides != NULL; overrides = overrides->next)
 		add_overrides(registry, overrides);
 }

@@ -285,6 +285,24 @@ static void a_fork_counts_as_a_later_start(void **state)
 	assert_tells(fixture, STATES, "1|failed|1,2|failed|2,3|failed|3,4|failed|2,5|completed|2");
 }
 
+static void an_instance_from_before_the_rules_obeys_them(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	declares(fixture, "workflows", "");
+	for (int n = 1; n <= 3; n++)
+		instance_answers(fixture, starts_main(fixture, n), FAIL);
+	declares(fixture, "workflows", ",\"flow\":{\"limit_by\":\"m\",\"concurrency\":1}");
+	asks(fixture, &ENTRY_RETRY(.instance = 1));
+	assert_int_equal(fixture->answer.code, ERR_CONFLICT);
+	declares(fixture, "workflows", ",\"flow\":{\"concurrency\":1}");
+	retries(fixture, 1);
+	retries(fixture, 2);
+	assert_tells(fixture, STATES, "1|running|1,2|queued|2,3|failed|3");
+	assert_tells(fixture, "SELECT count(queue) FROM pi_instance", "2");
+	declares(fixture, "workflows", REPLACE);
+	assert_stale(fixture, 3, "before Main had its present flow control");
+}
+
 static void a_start_that_a_debounce_has_left_behind_does_not_run_later(void **state)
 {
 	struct machine_fixture *fixture = *state;
@@ -317,6 +335,7 @@ int main(void)
 		MACHINE_TEST(an_instance_does_not_run_again_after_a_later_start),
 		MACHINE_TEST(a_rejected_start_leaves_an_instance_the_newest),
 		MACHINE_TEST(a_fork_counts_as_a_later_start),
+		MACHINE_TEST(an_instance_from_before_the_rules_obeys_them),
 		MACHINE_TEST(a_start_that_a_debounce_has_left_behind_does_not_run_later),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -141,15 +141,11 @@ static int replace_older(struct machine *machine, uint64_t successor, struct err
 	return code;
 }
 
-static bool declares_replace(const struct machine *machine, const struct definition *workflow, struct slice queue)
-{
-	const struct start_rules *rules = flow_rules(workflow);
-	return rules != NULL && rules->when_busy == WHEN_BUSY_REPLACE && declared_queue_rules(machine, queue) == rules;
-}
-
 static bool replaces(const struct machine *machine, const struct running *running)
 {
-	return running->queue != NULL && declares_replace(machine, running->workflow, text_slice(running->queue));
+	const struct start_rules *rules = running->queue != NULL ? flow_rules(running->workflow) : NULL;
+	return rules != NULL && rules->when_busy == WHEN_BUSY_REPLACE &&
+	       declared_queue_rules(machine, text_slice(running->queue)) == rules;
 }
 
 int flow_accepted(struct machine *machine, struct running *running)
@@ -187,12 +183,49 @@ int flow_finished(struct machine *machine, struct running *running)
 	return catalog_replace_older(machine->catalog, text_slice(running->queue), running->id);
 }
 
-int flow_check_rerun(struct machine *machine, const struct definition *workflow, struct slice queue, uint64_t id,
-                     struct answer *ret_answer)
+struct text *flow_queue_of_retry(const struct machine *machine, const struct instance_origin *old,
+                                 struct answer *ret_answer)
 {
+	const struct start_rules *rules = flow_rules(old->workflow);
+	struct buffer queue = BUFFER_EMPTY;
+	struct error why;
+	if (rules == NULL || declared_queue_rules(machine, old->queue) != NULL)
+		return NULL;
+	if (limit_by_check(machine->version, rules->limits.limit_by, old->args, &why) != 0) {
+		*ret_answer = answer_error(ERR_CONFLICT, "a retry would run outside the limits of its workflow: %s",
+		                           why.text);
+		return NULL;
+	}
+	declared_queue_name(rules, old->workflow->name, old->args, &queue);
+	struct text *name = text_create(buffer_slice(&queue));
+	buffer_finish(&queue);
+	return name;
+}
+
+static bool is_own_queue(const struct start_rules *rules, const struct instance_origin *old)
+{
+	struct buffer queue = BUFFER_EMPTY;
+	declared_queue_name(rules, old->workflow->name, old->args, &queue);
+	bool is_own = slice_equal(buffer_slice(&queue), old->queue);
+	buffer_finish(&queue);
+	return is_own;
+}
+
+int flow_check_rerun(struct machine *machine, const struct instance_origin *old, uint64_t id, struct answer *ret_answer)
+{
+	const struct definition *workflow = old->workflow;
+	const struct start_rules *rules = flow_rules(workflow);
+	struct slice queue = old->queue;
 	uint64_t successor = 0, unfinished = 0;
-	if (!declares_replace(machine, workflow, queue))
+	if (rules == NULL || rules->when_busy != WHEN_BUSY_REPLACE)
 		return 0;
+	if (!is_own_queue(rules, old)) {
+		*ret_answer = answer_error(ERR_CONFLICT,
+		                           "workflow %llu was started before %.*s had its present flow control, so it "
+		                           "could overwrite newer work; start the workflow again",
+		                           (unsigned long long)id, SLICE_ARGS(workflow->name));
+		return 0;
+	}
 	int code = catalog_replaced_read(machine->catalog, id, &successor);
 	if (code == 0 && successor == 0)
 		code = catalog_queue_newer(machine->catalog, queue, id, &unfinished);

@@ -27,8 +27,11 @@ int flow_replace(struct machine *machine, struct running *running, bool *ret_rep
 int flow_accepted(struct machine *machine, struct running *running);
 /* Call this when an instance finishes. It forgets the displaced starts, and records which instances were replaced. */
 int flow_finished(struct machine *machine, struct running *running);
-/* Sets a refusal if a retry or a fork of the instance `id` of `queue` could overwrite the work of a later start. */
-int flow_check_rerun(struct machine *machine, const struct definition *workflow, struct slice queue, uint64_t id,
+/* Returns the queue that a retry must join if the instance predates the flow control, and otherwise NULL. It may set a refusal. */
+struct text *flow_queue_of_retry(const struct machine *machine, const struct instance_origin *old,
+                                 struct answer *ret_answer);
+/* Sets a refusal if a retry or a fork of the instance `id` could overwrite the work of a later start. */
+int flow_check_rerun(struct machine *machine, const struct instance_origin *old, uint64_t id,
                      struct answer *ret_answer);
 /* Starts an instance for an event or a failure. `ret_started` is false if another instance stands in for it. */
 int flow_start(struct machine *machine, struct instance_origin *origin, bool *ret_started);

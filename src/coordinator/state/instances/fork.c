@@ -15,6 +15,7 @@
 #include "coordinator/state/instances/flow_control.h"
 #include "coordinator/state/cluster/file_owners.h"
 #include "coordinator/state/instances/instance_keys.h"
+#include "coordinator/state/instances/retry_versions.h"
 #include "coordinator/state/instances/starts.h"
 #include "coordinator/state/instances/types.h"
 #include "records/unknown_id.h"
@@ -109,6 +110,14 @@ static void check_limit_by(struct fork *fork, struct slice args)
 	if (rules != NULL && limit_by_check(fork->machine->version, rules->limits.limit_by, args, &why) != 0)
 		*fork->answer = answer_error(ERR_CONFLICT, "the fork would run outside the limits of its workflow: %s",
 		                             why.text);
+}
+
+static int check_rerun(struct fork *fork, struct slice args)
+{
+	const struct instance_origin old = {.workflow = fork->workflow, .args = args, .queue = fork->origin.queue};
+	if (fork->from != 0)
+		retry_versions_check(fork->machine, fork->workflow, fork->answer);
+	return is_refused(fork) ? 0 : flow_check_rerun(fork->machine, &old, fork->origin.id, fork->answer);
 }
 
 static void refuse_size(struct fork *fork)
@@ -421,9 +430,7 @@ int apply_fork(struct machine *machine, const Log__Entry *command, struct answer
 	if (code == 0 && !is_refused(&fork))
 		check_limit_by(&fork, buffer_slice(&args));
 	if (code == 0 && !is_refused(&fork))
-		code = code_catalog_error(
-			machine,
-			flow_check_rerun(machine, fork.workflow, fork.origin.queue, fork.origin.id, ret_answer), error);
+		code = code_catalog_error(machine, check_rerun(&fork, buffer_slice(&args)), error);
 	if (code == 0 && !is_refused(&fork) && fork.from != 0)
 		code = plan(&fork, command->fork->force, &warning, error);
 	if (code == 0 && !is_refused(&fork))

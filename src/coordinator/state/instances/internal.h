@@ -5,7 +5,8 @@
  *   signals.c      the keys and values of signals
  *   requests.c     signals with a reply, and traceparents; redelivery.c sends a signal on to the next instance
  *   reducer.c      steps of instances: results, timers, signals
- *   ending.c       how instances end: completion, failure, cancellation, retry
+ *   ending.c       how instances end: completion, failure, cancellation
+ *   retry.c        how a failed instance continues
  *   scopes.c       what workflows with try, race and undo need in addition
  *   replay.c       the state of an instance from its checkpoint and its recorded results */
 #ifndef CLUSTERD_COORDINATOR_STATE_INSTANCES_INTERNAL_H
@@ -130,6 +131,8 @@ int refuse_finished(struct machine *machine, uint64_t id, struct answer *ret_ans
 /* Shows that a cancelled instance has work left before it ends. */
 int running_mark_cancelling(struct machine *machine, struct running *running, struct error *error);
 int apply_cancel(struct machine *machine, const Log__Entry *command, struct answer *ret_answer, struct error *error);
+
+/* retry.c */
 int apply_retry(struct machine *machine, const Log__Entry *command, struct answer *ret_answer, struct error *error);
 /* The same, for a parent that decides whether its child `stays` on its build. */
 int instance_retry(struct machine *machine, const Log__Entry *command, bool stays, struct answer *ret_answer,

@@ -84,6 +84,48 @@ int retry_versions_write(struct machine *machine, const struct running *running,
 	return code;
 }
 
+struct search {
+	const struct registry *registry;
+	struct name_map own; /* It has the processes whose newest version some version of the workflow calls. */
+	const struct definition *foreign;
+};
+
+static void note_own(void *context, const struct definition *process, bool waits)
+{
+	struct search *search = context;
+	(void)waits;
+	if (registry_newest_of(search->registry, process) == process)
+		name_map_add(&search->own, process->name, process);
+}
+
+static void find_foreign(void *context, const struct definition *process, bool waits)
+{
+	struct search *search = context;
+	const struct definition *newest = registry_newest_of(search->registry, process);
+	(void)waits;
+	if (newest != process && newest->came_with_workflow && name_map_get(&search->own, process->name) == NULL)
+		search->foreign = newest;
+}
+
+void retry_versions_check(const struct machine *machine, const struct definition *workflow, struct answer *ret_answer)
+{
+	struct search search = {.registry = machine->registry};
+	if (machine->version < FEATURE_SCRIPTS || workflow->program == NULL)
+		return;
+	for (const struct definition *each = workflow; each != NULL; each = each->newer) {
+		if (each->program != NULL)
+			outlook_of_workflow(each, note_own, &search);
+	}
+	outlook_of_workflow(workflow, find_foreign, &search);
+	if (search.foreign != NULL)
+		*ret_answer = answer_error(ERR_CONFLICT,
+		                           "%.*s would call %.*s@%u, which was registered with another workflow; first "
+		                           "register the file of %.*s again",
+		                           SLICE_ARGS(workflow->name), SLICE_ARGS(search.foreign->name),
+		                           search.foreign->version, SLICE_ARGS(workflow->name));
+	name_map_finish(&search.own);
+}
+
 struct text *retry_versions_warning(struct slice detail)
 {
 	struct buffer text = BUFFER_EMPTY, name = BUFFER_EMPTY, response = BUFFER_EMPTY;
