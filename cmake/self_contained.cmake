@@ -15,7 +15,9 @@ add_executable(clusterctl-self-contained EXCLUDE_FROM_ALL $<TARGET_OBJECTS:clust
 foreach(program clusterd clusterctl)
   set(target ${program}-self-contained)
   target_sources(${target} PRIVATE packaging/self_contained.c)
-  target_link_libraries(${target} PRIVATE $<TARGET_PROPERTY:${program},LINK_LIBRARIES>)
+  # $<TARGET_PROPERTY> would add the indirect libraries as the ordinary program gets them, which is as shared objects.
+  get_target_property(libraries ${program} LINK_LIBRARIES)
+  target_link_libraries(${target} PRIVATE ${libraries})
   target_link_options(${target} PRIVATE -static-pie -Wl,--wrap=dlopen,--gc-sections)
   set_target_properties(${target} PROPERTIES SELF_CONTAINED ON
     C_LINKER_LAUNCHER ${CMAKE_SOURCE_DIR}/cmake/link-statically)
