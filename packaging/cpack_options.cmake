@@ -5,9 +5,9 @@ if(NOT shlibdeps OR NOT file_program)
   message(FATAL_ERROR "The Debian package needs dpkg-shlibdeps and file; install them with tools/bootstrap --deb")
 endif()
 
-# Only the kafka extension needs librdkafka, so the package suggests it instead of depending on it.
-set(SHLIBDEPS_EXECUTABLE ${shlibdeps} -xlibrdkafka1)
+set(SHLIBDEPS_EXECUTABLE ${CMAKE_CURRENT_LIST_DIR}/shlibdeps)
 if(CPACK_CLUSTERD_SYSROOT)
   set(ENV{DEB_HOST_ARCH} ${CPACK_DEBIAN_PACKAGE_ARCHITECTURE})
-  list(APPEND SHLIBDEPS_EXECUTABLE -L${CPACK_CLUSTERD_SYSROOT}/shlibs -l${CPACK_CLUSTERD_SYSROOT}/usr/lib/${CPACK_CLUSTERD_TRIPLET})
+  set(ENV{SYSROOT_SHLIBS} ${CPACK_CLUSTERD_SYSROOT}/shlibs)
+  set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS_PRIVATE_DIRS ${CPACK_CLUSTERD_SYSROOT}/usr/lib/${CPACK_CLUSTERD_TRIPLET})
 endif()
