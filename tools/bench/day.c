@@ -62,7 +62,7 @@ static void report(void)
 			longest[step->is_whole] = step->started - step->added;
 	}
 	printf("%.1f %% of the cores were busy. The longest wait was %lld minutes for a core, and %lld for a node.\n",
-	       100.0 * (double)busy / DAY / NODES / CORES, (long long)longest[0] / MINUTE,
+	       100.0 * (double)busy / ((double)DAY * (NODES * CORES)), (long long)longest[0] / MINUTE,
 	       (long long)longest[1] / MINUTE);
 }
 
