@@ -71,7 +71,7 @@ class Stdin(Steps):
     def test_a_command_that_has_every_argument_gets_none(self):
         done = self.flow("""
             process Join(files: [File]) -> Text { exec = ["cat", ...files]  stdout = text  RESOURCES }
-            process Leave() -> Text { script = "sleep 600 >/dev/null & cat"  stdout = text  RESOURCES }
+            process Leave() -> Text { script = "sleep 600 >/dev/null & disown; cat"  stdout = text  RESOURCES }
             workflow Main() -> [Text] { [Join([]), Leave()] }""")
         self.assertEqual((json.loads(done.stdout), done.stderr), (["", ""], ""))
 
