@@ -597,7 +597,8 @@ static void servers_get_what_a_job_refers_to(void **state)
 
 static void what_a_task_runs_stays_though_no_job_is_known(void **state)
 {
-	static const char other[] = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
+	/* This is the hash of no bytes. A file that did not match its name could be kept as a damaged one. */
+	static const char other[] = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 	char path[200], task[100];
 	(void)state;
 	upload_all();
