@@ -500,9 +500,9 @@ msec node_locked_ms(const struct node *node);
 void node_refuse(struct node *node, const char *reason);
 enum node_room {
 	NODE_ROOM_AMPLE,
-	NODE_ROOM_TIGHT,  /* transactions are kept small, because a large one might not fit on the disk */
-	NODE_ROOM_SCARCE, /* they are smaller still, and a step starts only if its result should fit in `spare_bytes` */
-	NODE_ROOM_EXHAUSTED, /* and no step starts, so that the rest of the disk remains for deleting data */
+	NODE_ROOM_TIGHT,  /* Transactions are kept small, and a step starts only if its result should fit in `spare_bytes`. */
+	NODE_ROOM_SCARCE, /* Transactions are smaller still. */
+	NODE_ROOM_EXHAUSTED, /* No step starts, so that the rest of the disk remains for deleting data. */
 };
 void node_set_room(struct node *node, enum node_room room, uint64_t spare_bytes);
 /* Some of the catalog's pages that hold nothing go back to the disk, with the next checkpoint; false: there are none, or not now. */

@@ -10,7 +10,6 @@
 #include <stdio.h>
 
 #define SEGMENT_SIZE_MIN 4096u
-#define SEGMENT_SIZE_DEFAULT (16u << 20)
 #define FIRST_SEGMENT_SIZE_DEFAULT (256u << 10)
 #define BODY_SIZE_MAX_DEFAULT (17u << 20)
 #define SPARE_SEGMENTS_DEFAULT 2

@@ -30,6 +30,8 @@ struct wal_record {
 	struct slice body;
 };
 
+#define SEGMENT_SIZE_DEFAULT (16u << 20)
+
 struct wal_options {
 	uint64_t segment_size;       /* default 16 MiB */
 	uint64_t first_segment_size; /* default 256 KiB */

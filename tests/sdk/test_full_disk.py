@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import shutil
 import signal
+import sqlite3
 import subprocess
 import time
 from pathlib import Path
@@ -75,6 +77,24 @@ def test_a_backlog_that_fills_the_disk(node: Node) -> None:
     client.transport.write("PUT", "/v1/settings/retention_count", encode({"value": "10"}))
     until(lambda: client.count(state="running") == 0)
     assert client.run(render, "again") == "again"
+
+
+def test_results_leave_room_while_a_reader_blocks_checkpoints(node: Node) -> None:
+    impatient, catalog = clusterd.Client(data_dir=node.directory, retry_for=0), node.directory / "catalog.db"
+    worker.register()
+    ids = []
+    with contextlib.closing(sqlite3.connect(f"file:{catalog}?mode=ro", uri=True)) as reader:
+        reader.execute("BEGIN")
+        reader.execute("SELECT count(*) FROM sqlite_schema").fetchall()
+        with pytest.raises(clusterd.UnavailableError, match="disk is nearly full"):
+            for _ in range(1000):
+                ids += impatient.start_many(render, [{"text": "a" * 100_000}] * 4)
+        node.serve(worker)
+        until(lambda: node.client.count(state="completed") > 0)
+        until(lambda: "disk" in node.client.waiting(ids[-1])[0]["message"])
+    until(lambda: shutil.disk_usage(node.directory).free < 2 << 20)  # The checkpoint has taken its share.
+    impatient.cancel(ids[-1])
+    assert 0 < node.client.count(state="completed") < len(ids) - 1
 
 
 @pytest.mark.parametrize("free_mib", [24, 3])

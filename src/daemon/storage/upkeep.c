@@ -3,6 +3,7 @@
 #include "os/log.h"
 #include "records/node_faults.h"
 #include "store/room.h"
+#include "store/wal.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -86,7 +87,7 @@ static bool takes_extra_pass(struct upkeep *upkeep)
 
 static void start_second_checkpoint(struct upkeep *upkeep)
 {
-	if (!upkeep->second_due || catalog_writing(upkeep->catalog))
+	if (!upkeep->second_due || catalog_writing(upkeep->catalog) || disk_checkpointing(upkeep->disk))
 		return;
 	upkeep->second_due = false;
 	if (takes_extra_pass(upkeep)) {
@@ -118,13 +119,17 @@ void upkeep_turn(struct upkeep *upkeep)
 	bool is_tight = upkeep->wal_allowed != 0;
 	bool wal_has_grown = has_grown(wal, &upkeep->wal_from, is_tight ? upkeep->wal_allowed : CHECKPOINT_WAL_BYTES);
 	bool log_has_grown = has_grown(log, &upkeep->log_from, CHECKPOINT_LOG_BYTES);
-	if (upkeep->holding || disk_checkpointing(upkeep->disk) || !(wal_has_grown || log_has_grown))
+	if (upkeep->holding || !(wal_has_grown || log_has_grown))
+		return;
+	/* On a disk with little room, the WAL's limit also holds beside a running checkpoint, which may be slow. */
+	if (disk_checkpointing(upkeep->disk) && !(is_tight && wal_has_grown))
 		return;
 	if (!log_has_grown && wal < upkeep->wal_from + CHECKPOINT_WAL_BYTES && !checkpoint_fits(upkeep))
 		return;
 	upkeep->wal_from = wal;
 	upkeep->log_from = log;
 	if (wal > WAL_HOLD_BYTES || is_tight) {
+		upkeep->passes_left = 0;
 		hold(upkeep, true);
 		return;
 	}
@@ -135,7 +140,7 @@ void upkeep_turn(struct upkeep *upkeep)
 
 void upkeep_checkpointed(struct upkeep *upkeep, bool complete)
 {
-	if (!upkeep->holding) {
+	if (!upkeep->holding || upkeep->second_due) {
 		hold(upkeep, true);
 		return;
 	}
@@ -184,13 +189,12 @@ static unsigned find_refusal(const struct upkeep *upkeep, int64_t room, uint64_t
 
 /* What was deleted leaves room in the catalog's file. A full disk needs all of it; a checkpoint then cuts the file. Otherwise a small
  * share stays, to be used again. */
-static void return_room(struct upkeep *upkeep, int64_t room)
+static void return_room(struct upkeep *upkeep, struct catalog_space space, int64_t room, int64_t free_bytes)
 {
-	struct catalog_space space = find_space(upkeep);
 	if (room < 0 || room >= ROOM_RESERVE_BYTES)
 		upkeep->shrinking |= upkeep->shrink_paused ||
 		                     (space.unused >= SHRINK_FROM_BYTES && space.unused >= space.total / SHRINK_SHARE);
-	bool fits = room > 0 && (uint64_t)room + upkeep->wal_peak - upkeep->wal_measured >= DISK_RETURN_BYTES;
+	bool fits = room > 0 && (uint64_t)free_bytes + upkeep->wal_peak - upkeep->wal_measured >= DISK_RETURN_BYTES;
 	if (fits && room < ROOM_RESERVE_BYTES && !disk_checkpointing(upkeep->disk) &&
 	    node_return_pages(upkeep->node) && checkpoint_fits(upkeep))
 		disk_checkpoint(upkeep->disk);
@@ -206,23 +210,38 @@ static enum node_room classify_room(int64_t room)
 	return room >= EXHAUSTED_BYTES ? NODE_ROOM_SCARCE : NODE_ROOM_EXHAUSTED;
 }
 
-static void adapt_to_room(struct upkeep *upkeep, int64_t room, uint64_t wal)
+static void adapt_to_room(struct upkeep *upkeep, int64_t room, int64_t free_bytes, uint64_t wal)
 {
+	/* The log allocates a whole segment at once, while twice as much is free. */
+	int64_t kept = CANCEL_BYTES + (free_bytes / 2 >= SEGMENT_SIZE_DEFAULT ? SEGMENT_SIZE_DEFAULT : 0);
 	enum node_room level = classify_room(room);
 	uint64_t least = level == NODE_ROOM_TIGHT ? MEASURE_BYTES : 1;
-	upkeep->room_due = false;
 	upkeep->wal_measured = wal;
 	upkeep->wal_peak = wal > upkeep->wal_peak ? wal : upkeep->wal_peak;
 	upkeep->wal_allowed = level != NODE_ROOM_AMPLE ? least + (uint64_t)room / TIGHT_WAL_SHARE : 0;
-	if (upkeep->fills_disk)
+	if (upkeep->fills_disk || room == 0)
 		node_set_room(upkeep->node, level == NODE_ROOM_EXHAUSTED ? NODE_ROOM_SCARCE : level, UINT64_MAX);
 	else
-		node_set_room(upkeep->node, level, room > CANCEL_BYTES ? (uint64_t)room - CANCEL_BYTES : 0);
+		node_set_room(upkeep->node, level, room > kept ? (uint64_t)(room - kept) : 0);
+}
+
+/* Returns the space that will be free after the next checkpoint, because a checkpoint that does not fit stops the node.
+ * A lack of inodes stays 0, and an unknown size stays negative. The catalog cannot be measured during a commit. */
+static int64_t room_after_checkpoint(const struct upkeep *upkeep, uint64_t growth, int64_t free_bytes)
+{
+	if (free_bytes <= 0)
+		return free_bytes;
+	if (catalog_committing(upkeep->catalog) && upkeep->room > 0 && upkeep->room < free_bytes)
+		return upkeep->room;
+	return (uint64_t)free_bytes > growth ? free_bytes - (int64_t)growth : 1;
 }
 
 void upkeep_room(struct upkeep *upkeep)
 {
-	int64_t room = disk_free_space(upkeep->disk);
+	/* A running checkpoint turns growth into used space. In this order, no page is missing from both figures. */
+	struct catalog_space space = find_space(upkeep);
+	int64_t free_bytes = disk_free_space(upkeep->disk);
+	int64_t room = upkeep->room = room_after_checkpoint(upkeep, space.growth, free_bytes);
 	uint64_t wal = catalog_wal_size(upkeep->catalog);
 	bool was_locked = upkeep->locked;
 	bool was_full = upkeep_refuses(upkeep) && !was_locked;
@@ -242,10 +261,13 @@ void upkeep_room(struct upkeep *upkeep)
 		          " MiB: a long-running reader of the catalog blocks checkpoints",
 		          wal >> 20);
 	upkeep->wal_warned = wal > WAL_WARNING_BYTES;
-	if (wal > WAL_BUSY_BYTES && !upkeep->holding) /* nothing grows meanwhile that would ask for one; the reader may have ended */
+	/* The reader may have ended, and nothing grows meanwhile that would ask for a checkpoint. */
+	if (!upkeep->holding && (wal > WAL_BUSY_BYTES || (upkeep->held_back && upkeep->fault == FAULT_BELOW_RESERVE &&
+	                                                  checkpoint_fits(upkeep))))
 		disk_checkpoint(upkeep->disk);
-	adapt_to_room(upkeep, room, wal);
-	return_room(upkeep, room);
+	adapt_to_room(upkeep, room, free_bytes, wal);
+	upkeep->room_due = upkeep->wal_allowed != 0 && catalog_committing(upkeep->catalog);
+	return_room(upkeep, space, room, free_bytes);
 	node_refuse(upkeep->node, upkeep->refusal);
 }
 

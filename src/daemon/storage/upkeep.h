@@ -14,11 +14,12 @@ struct upkeep {
 	uint64_t wal_measured;       /* size of the WAL when the free space was last measured */
 	uint64_t wal_allowed;        /* its growth between checkpoints on a disk with little room; 0: there is enough */
 	uint64_t wal_peak;           /* the WAL's file keeps its size, so it can grow this far without new space */
+	int64_t room;                /* When last measured, a checkpoint would have left this many bytes free. */
 	uint64_t pass_end;           /* The size of the WAL when the last checkpoint began. */
 	uint64_t pass_size;          /* The bytes of the WAL that the last checkpoint had to move. */
 	unsigned passes_left;        /* This many more checkpoints may run beside the commits before one holds them up. */
 	bool fills_disk;             /* the option fill-disk */
-	bool room_due;               /* a checkpoint has changed the free space of such a disk */
+	bool room_due;               /* Such a disk must be measured again, after a checkpoint or a commit. */
 	bool holding;                /* no transaction begins until the checkpoint is over */
 	bool second_due;             /* that checkpoint starts when the open transaction is committed */
 	bool wal_warned;

@@ -3,7 +3,9 @@
  * node began to reject new work. */
 #include "node/calls/internal.h"
 
-#define RESULT_COPIES 6 /* the log and the catalog's rows hold a result, and each row passes through the WAL */
+/* The log and two rows of the catalog hold a result. The rows pass through the WAL beside their arguments, and a reader
+ * can keep the WAL from being used again. */
+#define RESULT_COPIES 9
 
 void result_room_note(struct node *node, size_t size)
 {
@@ -13,7 +15,7 @@ void result_room_note(struct node *node, size_t size)
 
 bool result_room_is_short(const struct node *node)
 {
-	if (node->room != NODE_ROOM_SCARCE)
+	if (node->room == NODE_ROOM_AMPLE || node->room == NODE_ROOM_EXHAUSTED)
 		return node->room == NODE_ROOM_EXHAUSTED;
 	uint64_t pending = (uint64_t)dispatch_running(node->calls->dispatch) + node_calls_unrecorded_results(node);
 	return (pending + 1) * node->largest_value * RESULT_COPIES > node->spare_bytes;

@@ -20,6 +20,7 @@ static struct {
 	uint64_t used;       /* of a disk of 100 MiB; 0: it is endless */
 	uint64_t free_pages; /* bytes of them in the catalog */
 	uint64_t returned;   /* of them, since the last checkpoint */
+	uint64_t growth;     /* A checkpoint would add these bytes to the catalog's file. */
 	msec locked_ms;
 	bool install_locked;
 	enum node_room room;
@@ -54,7 +55,7 @@ int catalog_space(struct catalog *catalog, struct catalog_space *ret_space)
 {
 	(void)catalog;
 	assert_false(world.installing);
-	*ret_space = (struct catalog_space){.total = 80 * MIB, .unused = world.free_pages};
+	*ret_space = (struct catalog_space){.total = 80 * MIB, .unused = world.free_pages, .growth = world.growth};
 	return 0;
 }
 
@@ -311,6 +312,68 @@ static void wal_stays_within_a_share_of_little_room(void **state)
 	world.used = 0;
 }
 
+static void commits_do_not_outrun_a_slow_checkpoint_on_a_full_disk(void **state)
+{
+	struct upkeep upkeep = {0};
+	(void)state;
+	world.wal = 0;
+	world.used = 84 * MIB;
+	world.free_pages = MIB;
+	upkeep_room(&upkeep);
+	assert_true(world.checkpointing); /* It returns the free pages. */
+	world.wal = MIB / 2;
+	upkeep_turn(&upkeep);
+	assert_false(world.held);
+	world.wal = 2 * MIB;
+	upkeep_turn(&upkeep);
+	assert_true(world.held);
+
+	world.checkpointing = false;
+	upkeep_checkpointed(&upkeep, true);
+	assert_true(world.held && world.checkpointing); /* The first checkpoint has missed those commits. */
+	assert_int_equal(world.wal, 2 * MIB);
+	turn(&upkeep, true);
+	assert_int_equal(world.wal, 0);
+	world.used = 0;
+}
+
+static void space_that_the_next_checkpoint_needs_is_not_free(void **state)
+{
+	struct upkeep upkeep = {0};
+	(void)state;
+	world.used = 20 * MIB;
+	world.growth = 60 * MIB; /* A reader has blocked the checkpoints. */
+	upkeep_room(&upkeep);
+	assert_true(world.room == NODE_ROOM_SCARCE && strstr(world.refusal, ": 20 MiB free") != NULL);
+
+	world.writing = true; /* The catalog cannot be measured during a commit. */
+	world.growth = 90 * MIB;
+	upkeep_room(&upkeep);
+	assert_true(world.room == NODE_ROOM_SCARCE && upkeep_refuses(&upkeep));
+	world.writing = false;
+	upkeep_turn(&upkeep);
+	assert_true(world.room == NODE_ROOM_EXHAUSTED && upkeep.fault == FAULT_BELOW_RESERVE);
+
+	world.growth = 0;
+	upkeep_room(&upkeep);
+	assert_true(world.room == NODE_ROOM_TIGHT && !upkeep_refuses(&upkeep));
+	world.used = 0;
+}
+
+static void full_disk_repeats_a_checkpoint_that_a_reader_has_blocked(void **state)
+{
+	struct upkeep upkeep = {0};
+	(void)state;
+	world.used = 84 * MIB;
+	world.wal = 2 * MIB;
+	turn(&upkeep, false);
+	assert_int_equal(world.wal, 2 * MIB);
+	upkeep_room(&upkeep);
+	turn(&upkeep, true);
+	assert_int_equal(world.wal, 0);
+	world.used = 0;
+}
+
 static void lasting_write_lock_is_reported_until_it_ends(void **state)
 {
 	struct upkeep upkeep = {0};
@@ -343,6 +406,9 @@ int main(void)
 		cmocka_unit_test(shrinking_continues_after_a_reader_has_interrupted_it),
 		cmocka_unit_test(lasting_write_lock_is_reported_until_it_ends),
 		cmocka_unit_test(wal_stays_within_a_share_of_little_room),
+		cmocka_unit_test(commits_do_not_outrun_a_slow_checkpoint_on_a_full_disk),
+		cmocka_unit_test(space_that_the_next_checkpoint_needs_is_not_free),
+		cmocka_unit_test(full_disk_repeats_a_checkpoint_that_a_reader_has_blocked),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
