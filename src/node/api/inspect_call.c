@@ -2,7 +2,7 @@
  *
  *	{"process", "attempt", "node", "lineage", "image", "cpu", "memory", "argv": [WORD], "env": [{"name", "value"}],
  *	 "secrets": [VARIABLE], "stdin", "stdin_path", "stdout", "prepare", "files": [{"path", "hash", "mode"}],
- *	 "keep_failed", "warning"}
+ *	 "keep_failed", "personal", "warning"}
  *
  * It has no value of a secret, and links stay sealed as they are in the catalog. Stored files are only named, so the
  * client reads them with its own rights. */
@@ -12,6 +12,7 @@
 #include "base/json_writer.h"
 #include "coordinator/state/instances/recorded_call.h"
 #include "coordinator/state/instances/reuse.h"
+#include "records/namespace.h"
 #include "workflow/steps/command_words.h"
 #include "workflow/steps/demand.h"
 #include "workflow/steps/outputs.h"
@@ -106,6 +107,7 @@ static int describe(struct node *node, const Clusterd__Wire__InspectCall *what, 
 		json_write_uint(&json, "memory", demand.memory);
 	catalog_reuse_options(node->catalog, what->instance, &options);
 	json_write_bool(&json, "keep_failed", json_get_bool(buffer_slice(&options), "keep_failed"));
+	json_write_bool(&json, "personal", namespace_is_personal(name_prefix(call->process->name)));
 	buffer_finish(&options);
 	write_inputs(call, arena, &json);
 	int code = write_command(call, arena, &json, error);

@@ -48,6 +48,7 @@ END
 as bin run paths.flow private/genome --output-dir paths >out
 has "a failed run names its partial results" "$(cat out)" "are in paths/partial"
 same "a person's step reads that person's Path, and its result survives a failure" "$(cat paths/partial/Again/genome/again)" genome
+same "a person is advised no option that the token excludes" "$(sed -n 's/^To examine the step: .* DIR //p' out)" "--call 3"
 failed=$(sed -n 's/.*workflow recreate \([0-9]*\) DIR --call N.*/\1/p' out)
 has "the advice for the other files lists the calls" "$(as bin workflow history "$failed")" Again
 as bin workflow recreate "$failed" inputs --call 2 >out || fail "the advice fails: $(cat out)"

@@ -59,10 +59,13 @@ bool print_recreate_hint(struct context *context, uint64_t instance, FILE *file)
 	struct recreation recreation = {.context = context, .instance = instance};
 	if (describe(&recreation, timeout_or(context, HINT_TIMEOUT_MS)) != 0)
 		return false;
-	fprintf(file, "To examine the step: clusterctl workflow recreate %" PRIu64 " DIR --call %u (%s)\n", instance,
-	        recreation.ref,
-	        json_get_bool(recreation.call, "keep_failed") ? "--kept adds what --keep-failed has kept"
-	                                                      : "start with --keep-failed to keep what it writes");
+	const char *advice = " (start with --keep-failed to keep what it writes)";
+	if (json_get_bool(recreation.call, "keep_failed"))
+		advice = " (--kept adds what --keep-failed has kept)";
+	else if (json_get_bool(recreation.call, "personal")) /* A personal token cannot use that option. */
+		advice = "";
+	fprintf(file, "To examine the step: clusterctl workflow recreate %" PRIu64 " DIR --call %u%s\n", instance,
+	        recreation.ref, advice);
 	return true;
 }
 
