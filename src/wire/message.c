@@ -288,10 +288,10 @@ static int scan_field(struct scan *scan, const ProtobufCMessageDescriptor *type,
 static int scan_message(struct scan *scan, const ProtobufCMessageDescriptor *type, size_t begin, size_t end)
 {
 	uint64_t seen[FIELDS_MAX / 64] = {0};
+	struct found found = {};
 	size_t at = begin;
 	assert(type->n_fields <= FIELDS_MAX);
 	while (at < end) {
-		struct found found;
 		int code = next_field(scan, type, &at, end, &found);
 		if (code == 0)
 			code = found.field != NULL ? scan_field(scan, type, &found, seen)
