@@ -501,7 +501,7 @@ void node_refuse(struct node *node, const char *reason);
 enum node_room {
 	NODE_ROOM_AMPLE,
 	NODE_ROOM_TIGHT,  /* Transactions are kept small, and a step starts only if its result should fit in `spare_bytes`. */
-	NODE_ROOM_SCARCE, /* Transactions are smaller still. */
+	NODE_ROOM_SCARCE, /* Steps are limited in the same way, and transactions are even smaller. */
 	NODE_ROOM_EXHAUSTED, /* No step starts, so that the rest of the disk remains for deleting data. */
 };
 void node_set_room(struct node *node, enum node_room room, uint64_t spare_bytes);

@@ -238,7 +238,7 @@ static int64_t room_after_checkpoint(const struct upkeep *upkeep, uint64_t growt
 
 void upkeep_room(struct upkeep *upkeep)
 {
-	/* A running checkpoint turns growth into used space. In this order, no page is missing from both figures. */
+	/* The catalog is measured before the disk, so a page that a checkpoint writes in between is never missed. */
 	struct catalog_space space = find_space(upkeep);
 	int64_t free_bytes = disk_free_space(upkeep->disk);
 	int64_t room = upkeep->room = room_after_checkpoint(upkeep, space.growth, free_bytes);
@@ -261,7 +261,7 @@ void upkeep_room(struct upkeep *upkeep)
 		          " MiB: a long-running reader of the catalog blocks checkpoints",
 		          wal >> 20);
 	upkeep->wal_warned = wal > WAL_WARNING_BYTES;
-	/* The reader may have ended, and nothing grows meanwhile that would ask for a checkpoint. */
+	/* A reader that blocked a checkpoint may have ended. No new work comes that would start the next one. */
 	if (!upkeep->holding && (wal > WAL_BUSY_BYTES || (upkeep->held_back && upkeep->fault == FAULT_BELOW_RESERVE &&
 	                                                  checkpoint_fits(upkeep))))
 		disk_checkpoint(upkeep->disk);

@@ -19,7 +19,7 @@ struct upkeep {
 	uint64_t pass_size;          /* The bytes of the WAL that the last checkpoint had to move. */
 	unsigned passes_left;        /* This many more checkpoints may run beside the commits before one holds them up. */
 	bool fills_disk;             /* the option fill-disk */
-	bool room_due;               /* Such a disk must be measured again, after a checkpoint or a commit. */
+	bool room_due;               /* A nearly full disk must be measured again after a checkpoint or a commit. */
 	bool holding;                /* no transaction begins until the checkpoint is over */
 	bool second_due;             /* that checkpoint starts when the open transaction is committed */
 	bool wal_warned;

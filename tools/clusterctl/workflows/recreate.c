@@ -62,7 +62,7 @@ bool print_recreate_hint(struct context *context, uint64_t instance, FILE *file)
 	const char *advice = " (start with --keep-failed to keep what it writes)";
 	if (json_get_bool(recreation.call, "keep_failed"))
 		advice = " (--kept adds what --keep-failed has kept)";
-	else if (json_get_bool(recreation.call, "personal")) /* A personal token cannot use that option. */
+	else if (json_get_bool(recreation.call, "personal")) /* A personal token cannot use --keep-failed. */
 		advice = "";
 	fprintf(file, "To examine the step: clusterctl workflow recreate %" PRIu64 " DIR --call %u%s\n", instance,
 	        recreation.ref, advice);
