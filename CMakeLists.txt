@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 4.4)
-project(clusterd VERSION 0.11.0 LANGUAGES C)
+project(clusterd VERSION 0.12.0 LANGUAGES C)
 
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/cmake)
 include(GNUInstallDirs)

@@ -86,7 +86,7 @@ struct clusterd_error {
 
 /* "not found", "busy", …; never NULL. */
 const char *clusterd_code_name(int code);
-/* The version of the library: "0.11.0". */
+/* The version of the library: "0.12.0". */
 const char *clusterd_version(void);
 /* Releases what is said to be for it. NULL is fine. */
 void clusterd_free(void *memory);

@@ -159,7 +159,6 @@ void node_on_term_started(struct node *node)
 		replica_raise_version(node, MACHINE_VERSION_OLDEST);
 	node_propose(node, &ENTRY_NOOP(), true);
 	roster_begin_term(node);
-	tls_policy_begin_term(node);
 	calls_timers_changed(node, true);
 	sessions_granted(node);
 	leases_granted(node);

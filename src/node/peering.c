@@ -37,7 +37,6 @@ void node_peer_up(struct node *node, uint64_t member)
 	if (node->failed)
 		return;
 	contact_set_connected(node, member, true);
-	tls_policy_send(node, member);
 	forward_peer_up(node, member);
 	tokens_peer_changed(node, member);
 	runner_peer_up(node, member);
@@ -121,8 +120,6 @@ void node_peer_message(struct node *node, uint64_t member, int frame_type, uint3
 		break;
 	case FRAME_SET_BACK:
 		standing_told(node, member, payload);
-		break;
-	case FRAME_TLS_POLICY: /* A leader of release 0.10 sends it to all members. */
 		break;
 	case FRAME_GOSSIP:
 		outbound_take_frame(node, member, stream, payload);

@@ -5,11 +5,11 @@
 #define CLUSTERD_RECORDS_VERSION_H
 
 /* The newest version that this build supports. It applies the stored log entries of all earlier ones, too. */
-#define MACHINE_VERSION 12
+#define MACHINE_VERSION 13
 /* The version of the previous release. A node works with no older member, and a leader logs no older entry. So only the
  * code that reads stored data tests a feature up to this version: old log entries, definitions, catalogs and backups. */
-#define MACHINE_VERSION_OLDEST 11
-#define RELEASE_OLDEST "0.10"
+#define MACHINE_VERSION_OLDEST 12
+#define RELEASE_OLDEST "0.11"
 
 /* The table of features. Those up to MACHINE_VERSION_OLDEST remain for stored data: a server may replay log entries of
  * any release, and compiles each stored definition as its version did. The value of each is the first version that has

@@ -24,7 +24,6 @@ struct connection {
 	Clusterd__Wire__Role role;
 	uint32_t version;
 	uint32_t retry_after_ms;
-	uint64_t features;
 	uint64_t frame_number; /* of the frame looked at, from 1 */
 	uint64_t frame_offset; /* of its first byte in all that came */
 	uint64_t next_offset;
@@ -112,15 +111,12 @@ struct connection_purpose connection_purpose(const struct connection *connection
 /* Fills in what this node says of itself. */
 static void introduce(const struct connection *connection, Clusterd__Wire__Introduction *introduction)
 {
-	static unsigned char nonce[32]; /* Nodes of release 0.10 check its size, and `has_secret`. */
 	const struct connection_node *node = connection->config->node;
 	clusterd__wire__introduction__init(introduction);
 	introduction->node = node->id;
 	introduction->generation = node->generation;
 	introduction->process = node->process;
 	introduction->address = borrowed(node->address);
-	introduction->nonce = (ProtobufCBinaryData){sizeof nonce, nonce};
-	introduction->has_secret = true;
 	introduction->exchanges = connection->exchanges;
 }
 
@@ -137,7 +133,6 @@ void connection_begin(struct connection *connection, struct buffer *out)
 	hello.cluster_id = borrowed(config->cluster_id);
 	hello.name = borrowed(config->name);
 	hello.role = config->role;
-	hello.features = config->features;
 	hello.namespace_name = borrowed(config->namespace != NULL ? config->namespace : "");
 	if (config->role == CLUSTERD__WIRE__ROLE__ROLE_PEER) {
 		introduce(connection, &introduction);
@@ -156,7 +151,6 @@ static void send_welcome(struct connection *connection, Clusterd__Wire__Error *r
 	welcome.version = connection->version;
 	welcome.cluster_id = borrowed(connection->config->cluster_id);
 	welcome.node = borrowed(connection->config->name);
-	welcome.features = connection->config->features;
 	welcome.namespace_name = connection->namespace;
 	if (refusal == NULL && connection->role == CLUSTERD__WIRE__ROLE__ROLE_PEER) {
 		introduce(connection, &introduction);
@@ -302,7 +296,6 @@ static int accept_hello(struct connection *connection, const Clusterd__Wire__Hel
 		connection->purpose = (struct connection_purpose){hello->peer->spare, hello->peer->relay_to};
 	connection->version = hello->version_high < config->version_high ? hello->version_high : config->version_high;
 	connection->role = hello->role;
-	connection->features = hello->features;
 	connection->peer = mem_string(hello->name);
 	return 0;
 }
@@ -347,13 +340,6 @@ static int accept_welcome(struct connection *connection, const Clusterd__Wire__W
 		               error_set(error, ERR_VERSION, "protocol version mismatch: the node chose %u, this side supports %u to %u",
 		                         (unsigned)welcome->version, (unsigned)config->version_low,
 		                         (unsigned)config->version_high));
-	/* All that a node of release 0.10 has is in `default`. */
-	if (config->namespace != NULL && strcmp(config->namespace, welcome->namespace_name) != 0 &&
-	    namespace_prefix(config->namespace, (char[NAME_PREFIX_SIZE]){0}).size != 0)
-		return refused(connection, REFUSAL_VERSION,
-		               error_set(error, ERR_VERSION,
-		                         "the namespace %s needs a node of release 0.11; upgrade it first",
-		                         config->namespace));
 	int code = check_name(welcome->node, "a name", error);
 	if (code == 0)
 		code = check_cluster(connection, welcome->cluster_id, "the node belongs to", error);
@@ -363,7 +349,6 @@ static int accept_welcome(struct connection *connection, const Clusterd__Wire__W
 		return code;
 	connection->version = welcome->version;
 	connection->role = config->role;
-	connection->features = welcome->features;
 	connection->peer = mem_string(welcome->node);
 	connection->cluster = mem_string(welcome->cluster_id);
 	return 0;
@@ -553,11 +538,6 @@ bool connection_is_open(const struct connection *connection)
 uint32_t connection_version(const struct connection *connection)
 {
 	return connection->version;
-}
-
-uint64_t connection_features(const struct connection *connection)
-{
-	return connection->features;
 }
 
 Clusterd__Wire__Role connection_role(const struct connection *connection)

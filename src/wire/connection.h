@@ -25,8 +25,6 @@
 /* Frames before the connection is open: nobody knows yet who the other is. */
 #define HELLO_SIZE_MAX 4096
 #define CONNECTION_NAME_MAX 255 /* bytes of a name, a cluster id, an address */
-/* Nodes of release 0.10 use probes, and spare and relayed connections, only with a node that announces this. */
-#define CONNECTION_FEATURE_PATHS (UINT64_C(1) << 33)
 
 #define CONNECTION_TO_ITSELF "connected to itself"
 #define CONNECTION_NO_TOKEN "authentication failed: a token is required"
@@ -51,7 +49,6 @@ struct connection_config {
 	uint32_t version_high;
 	const char *cluster_id; /* client: "" any; server: "" none yet, accepts any */
 	const char *name;       /* of the node; client: for people */
-	uint64_t features;      /* what this side can do; each side learns the other's */
 	Clusterd__Wire__Role role; /* client: as what it connects */
 	const struct connection_node *node; /* role peer: who connects; server: NULL, peers are not taken here */
 	const char *namespace;              /* client: the one that it chooses; NULL or "": none */
@@ -126,7 +123,6 @@ void connection_fail(struct connection *connection, struct error *error, struct 
 bool connection_is_open(const struct connection *connection);
 /* Known once it is open. */
 uint32_t connection_version(const struct connection *connection);
-uint64_t connection_features(const struct connection *connection); /* of the other side */
 Clusterd__Wire__Role connection_role(const struct connection *connection);
 const char *connection_peer(const struct connection *connection);    /* name of the other side; "" before */
 const char *connection_cluster(const struct connection *connection); /* the client's: as the server said, also in a refusal; "" before */

@@ -36,7 +36,7 @@ const char *frame_type_name(unsigned type)
 		[FRAME_SURVEY] = "survey",         [FRAME_FETCH] = "fetch",           [FRAME_FETCHED] = "fetched",
 		[FRAME_SET_BACK] = "set back",     [FRAME_TASKS] = "tasks",
 		[FRAME_TASK_REPORTS] = "task reports", [FRAME_RPC] = "rpc",
-		[FRAME_TLS_POLICY] = "TLS policy",
+		[FRAME_UNUSED] = "unused",
 		[FRAME_TOKENS] = "tokens",
 		[FRAME_PROBE] = "probe",           [FRAME_PROBE_ACK] = "probe ack",
 		[FRAME_GOSSIP] = "gossip",

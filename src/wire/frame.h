@@ -53,7 +53,7 @@ enum frame_type {
 	FRAME_TASKS,         /* Tasks: what the leader wants a node to run of jobs */
 	FRAME_TASK_REPORTS,  /* TaskReports: what became of it */
 	FRAME_RPC,           /* no message; payload: see extension/channel.h */
-	FRAME_TLS_POLICY,    /* TlsPolicy */
+	FRAME_UNUSED,        /* No node sends this type. It keeps the numbers of the next ones. */
 	FRAME_TOKENS,        /* Tokens: the list of named tokens, or its confirmation */
 	FRAME_PROBE,         /* no message; payload: padding */
 	FRAME_PROBE_ACK,     /* on the connection whose bytes have arrived; stream: PATH_ACK_ bits; payload: why it is silent back */

@@ -571,8 +571,6 @@ const ProtobufCMessageDescriptor *message_of_frame(enum frame_type type)
 		return &clusterd__wire__form__descriptor;
 	case FRAME_PLACES:
 		return &clusterd__wire__places__descriptor;
-	case FRAME_TLS_POLICY:
-		return &clusterd__wire__tls_policy__descriptor;
 	case FRAME_SURVEY:
 		return &clusterd__wire__survey__descriptor;
 	case FRAME_FETCH:
@@ -590,6 +588,7 @@ const ProtobufCMessageDescriptor *message_of_frame(enum frame_type type)
 	case FRAME_FORWARD_CANCEL:
 	case FRAME_SET_BACK:
 	case FRAME_RPC:
+	case FRAME_UNUSED:
 	case FRAME_PROBE:
 	case FRAME_PROBE_ACK:
 	case FRAME_GOSSIP:

@@ -38,9 +38,6 @@ void refusal_read(const struct stream_frame *frame, struct error *ret_error)
 	arena_finish(&arena);
 }
 
-/* The library of release 0.10 requires a nonce of this size in a hello and a welcome, but does not use it inside TLS. */
-static unsigned char nonce[32];
-
 /* --- each side ----------------------------------------------------------------------------------------------------- */
 
 static const char *kind_name(Clusterd__Stream__Kind kind)
@@ -57,6 +54,13 @@ static int check_hello(const struct greeting_config *config, const Clusterd__Str
 		return error_set(error, ERR_VERSION,
 		                 "stream protocol version mismatch: the publisher supports %d, the client %u to %u",
 		                 STREAM_VERSION, hello->version_low, hello->version_high);
+	for (size_t i = 0; i < hello->nonce.len; i++) {
+		if (hello->nonce.data[i] != 0)
+			return error_set(error, ERR_VERSION,
+			                 "this client is older than release 0.11, which the publisher of %s needs; "
+			                 "upgrade clusterctl or libclusterd",
+			                 config->topic);
+	}
 	if (strcmp(hello->topic, config->topic) != 0)
 		return error_set(error, ERR_NOT_FOUND, "this address serves topic %s, not %.*s", config->topic,
 		                 GREETING_TOPIC_MAX, hello->topic);
@@ -85,8 +89,6 @@ static int take_hello(struct greeting *greeting, const Clusterd__Stream__Hello *
 	welcome.version = STREAM_VERSION;
 	welcome.schema = (char *)(uintptr_t)config->schema;
 	welcome.life = config->life;
-	welcome.counts_once = true; /* Subscribers of release 0.10 open no standby connection without it. */
-	welcome.nonce = (ProtobufCBinaryData){sizeof nonce, nonce};
 	append_frame(out, STREAM_WELCOME, &welcome.base);
 	return 0;
 }
@@ -176,7 +178,6 @@ void greeting_begin(struct greeting *greeting, const struct greeting_config *con
 	hello.topic = (char *)(uintptr_t)config->topic;
 	hello.kind = config->kind;
 	hello.schema = (char *)(uintptr_t)config->schema;
-	hello.nonce = (ProtobufCBinaryData){sizeof nonce, nonce};
 	hello.name = (char *)(uintptr_t)config->name;
 	hello.from = config->from;
 	hello.session = config->session;

@@ -508,7 +508,6 @@ struct peers *peers_create(struct loop *loop, const struct peers_options *option
 		.version_high = PROTOCOL_VERSION,
 		.cluster_id = peers->cluster_id,
 		.name = peers->name,
-		.features = CONNECTION_FEATURE_PATHS,
 		.role = CLUSTERD__WIRE__ROLE__ROLE_PEER,
 		.node = &peers->self,
 	};

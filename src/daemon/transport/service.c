@@ -604,7 +604,6 @@ int service_create(struct loop *loop, const struct service_options *options, str
 	                                              .spare = service->connections_max / 4,
 	                                              .light = service->connections_max / 128 + 2};
 	int code = door_open(service, &service->tcp, options->listen, error);
-	service->tcp.config.features = CONNECTION_FEATURE_PATHS;
 	if (code == 0)
 		code = door_open(service, &service->local, options->socket_path, error);
 	if (code != 0) {

@@ -112,7 +112,8 @@ static void list_add(void *context, const struct catalog_token *row)
 	struct token_list *list = context;
 	enum token_role role;
 	struct token_scope scope;
-	if (token_scope_parse(name_without_prefix(SLICE(CONFINED_ROLE), row->role), row->workflows, row->keys, &role,
+	/* A leader of release 0.11 sends the role of a confined token with a prefix. */
+	if (token_scope_parse(name_without_prefix(SLICE("confined-"), row->role), row->workflows, row->keys, &role,
 	                      &scope, NULL) != 0 ||
 	    token_user_parse(role, row->unix_user, &scope, NULL) != 0 ||
 	    token_namespace_parse(row->namespace, &scope, NULL) != 0 || token_name_check(row->name, NULL) != 0 ||
@@ -361,12 +362,8 @@ static Clusterd__Wire__Tokens *build_message(struct node *node, struct arena *ar
 		row->workflows = token->credential.scope.workflows;
 		row->keys = token->credential.scope.keys;
 		row->user = token->credential.scope.user;
-		if (token->credential.scope.namespace[0] != '\0' && row->user[0] == '\0') {
+		if (token->credential.scope.namespace[0] != '\0' && row->user[0] == '\0')
 			row->namespace_name = token->credential.scope.namespace;
-			row->role = (char *)(uintptr_t)name_with_prefix(arena, SLICE(CONFINED_ROLE),
-			                                                slice_of(row->role))
-			                    .data;
-		}
 		row->created_ms = (uint64_t)token->created;
 		row->expires_ms = (uint64_t)token->credential.expires;
 		row->identity = (ProtobufCBinaryData){TOKEN_IDENTITY_SIZE, token->credential.key.identity};

@@ -92,7 +92,6 @@ static void take_change(struct node *node, const struct gossip_change *change)
 	case GOSSIP_JOINED:
 	case GOSSIP_UPDATED:
 		node->host->peers.address(node->context, member->id, member->address);
-		tls_policy_send(node, member->id);
 		bulk_add_member(node, member->id);
 		node_on_member_alive(node, member->id, member->name);
 		if (node->agent && cluster_is_server(member))

@@ -152,10 +152,6 @@ size_t tags_of(struct slice object, char **ret_words, struct slice **ret_tags);
 /* old_nodes.c */
 bool old_nodes_refuse_frame(const struct node *node, uint64_t sender);
 
-/* tls_policy.c */
-void tls_policy_send(struct node *node, uint64_t id); /* if this node leads */
-void tls_policy_begin_term(struct node *node);
-
 /* versions.c */
 /* The highest state machine version that a member supports. Agents report it since version 3; 0: not reported. */
 uint32_t versions_of_member(const struct gossip_member *member);

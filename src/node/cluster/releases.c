@@ -27,8 +27,8 @@ const char *release_of_build(void)
 const char *release_of_version(uint32_t version)
 {
 	/* An agent of release 0.1 reports no version. */
-	static const char *const releases[MACHINE_VERSION + 1] = {"0.1", "0.1", "0.1", "0.2", "0.3",  "0.4", "0.5",
-	                                                          "0.6", "0.7", "0.8", "0.9", "0.10", "0.11"};
+	static const char *const releases[MACHINE_VERSION + 1] = {"0.1", "0.1", "0.1", "0.2", "0.3",  "0.4",  "0.5",
+	                                                          "0.6", "0.7", "0.8", "0.9", "0.10", "0.11", "0.12"};
 	return version <= MACHINE_VERSION && releases[version] != NULL ? releases[version] : "unknown";
 }
 

@@ -46,7 +46,6 @@ static void print_member(struct json_writer *json, const char *name, const char 
 	json_begin_object(json, NULL);
 	json_write_string(json, "name", name);
 	json_write_string(json, "state", state);
-	json_write_bool(json, "upgraded", true); /* The clusterctl of release 0.10 changes no secret without it. */
 	json_write_slice(json, "uses", (struct slice){keys.data, first});
 	json_write_slice(json, "accepts", keys);
 	json_end_object(json);

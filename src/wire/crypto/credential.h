@@ -18,8 +18,6 @@
 #define TOKEN_TEXT_SIZE (sizeof TOKEN_PREFIX + (size_t)2 * TOKEN_RANDOM_SIZE)
 #define CLUSTER_TOKEN_NAME "cluster"
 #define LOCAL_TOKEN_NAME "local" /* stands for the Unix socket */
-#define CONFINED_ROLE \
-	"confined-" /* precedes the role of a confined token between nodes, so that release 0.10 rejects it */
 #define SCOPE_WORKFLOWS_MAX 1024 /* bytes */
 #define SCOPE_KEYS_MAX 128
 #define JOB_SCOPE_NAME_MAX 100 /* bytes; the prefix of a job's keys must fit into a scope */

@@ -94,7 +94,7 @@ struct slice job_tag_before(unsigned version)
 	static const char *const tags[] = {"clusterd.no-fencing", "clusterd.before-0.3", "clusterd.before-0.4",
 	                                   "clusterd.before-0.5", "clusterd.before-0.6", "clusterd.before-0.7",
 	                                   "clusterd.before-0.8", "clusterd.before-0.9", "clusterd.before-0.10",
-	                                   "clusterd.before-0.11"};
+	                                   "clusterd.before-0.11", "clusterd.before-0.12"};
 	_Static_assert(sizeof tags / sizeof *tags == MACHINE_VERSION + 1 - JOB_TAG_FIRST_VERSION, "each version has a tag");
 	assert(version >= JOB_TAG_FIRST_VERSION && version <= MACHINE_VERSION);
 	return slice_of(tags[version - JOB_TAG_FIRST_VERSION]);

@@ -35,9 +35,9 @@ static bool is_member(const struct node_fixture *fixture, uint64_t id)
 
 static bool takes_frame(struct node_fixture *fixture, uint64_t sender)
 {
-	Clusterd__Wire__TlsPolicy policy = CLUSTERD__WIRE__TLS_POLICY__INIT;
+	Clusterd__Wire__Presence presence = CLUSTERD__WIRE__PRESENCE__INIT;
 	uint64_t before = fixture->node->counts.messages_refused;
-	node_fixture_hear(fixture, sender, FRAME_TLS_POLICY, 0, &policy.base, SLICE(""));
+	node_fixture_hear(fixture, sender, FRAME_PRESENCE, 0, &presence.base, SLICE(""));
 	return fixture->node->counts.messages_refused == before;
 }
 
@@ -109,7 +109,7 @@ static void an_old_server_or_agent_is_refused_and_named(void **state)
 	assert_false(takes_frame(fixture, OLD) || takes_frame(fixture, OLD + 1));
 	assert_true(is_member(fixture, OLD + 2) && takes_frame(fixture, OLD + 2));
 	assert_true(has_refusal(fixture,
-	                        "elder: it runs release 0.9, but this cluster accepts only 0.10 and later. Upgrade"));
+	                        "elder: it runs release 0.10, but this cluster accepts only 0.11 and later. Upgrade"));
 	assert_true(has_refusal(fixture, "ancient: it runs release 0.2"));
 	assert_false(has_refusal(fixture, "recent"));
 	node_fixture_pass(fixture, 60000);
@@ -131,23 +131,12 @@ static void the_leader_lists_whom_another_member_has_refused(void **state)
 	buffer_finish(&rows);
 }
 
-static void a_member_of_the_previous_release_is_told_to_require_tls(void **state)
-{
-	struct node_fixture *fixture = &((struct placing_world *)*state)->fixture;
-	struct peer_frame frame;
-	meet(fixture, OLD, "new", "agent", MACHINE_VERSION);
-	assert_false(node_fixture_sent(fixture, FRAME_TLS_POLICY, &frame));
-	meet(fixture, OLD + 1, "previous", "agent", MACHINE_VERSION_OLDEST);
-	assert_true(node_fixture_sent(fixture, FRAME_TLS_POLICY, &frame));
-	node_fixture_frame_finish(&frame);
-}
-
 static void keep_setting(void *context, struct slice name, struct slice value)
 {
 	buffer_format(context, "%.*s=%.*s", SLICE_ARGS(name), SLICE_ARGS(value));
 }
 
-/* No request can log these values any more, but a leader of release 0.10 can. */
+/* No request can log these values any more, but the stored logs of releases up to 0.10 have them. */
 static void entries_and_rows_of_removed_settings_still_apply(void **state)
 {
 	struct node_fixture fixture;
@@ -178,7 +167,6 @@ int main(void)
 		TEST(an_old_state_takes_no_frames_from_unknown_senders),
 		TEST(an_old_server_or_agent_is_refused_and_named),
 		TEST(the_leader_lists_whom_another_member_has_refused),
-		TEST(a_member_of_the_previous_release_is_told_to_require_tls),
 		cmocka_unit_test(entries_and_rows_of_removed_settings_still_apply),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

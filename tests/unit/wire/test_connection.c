@@ -25,13 +25,11 @@ static int setup(void **state)
 	                                           .version_low = PROTOCOL_VERSION,
 	                                           .version_high = PROTOCOL_VERSION,
 	                                           .cluster_id = "c1",
-	                                           .name = "node-1",
-	                                           .features = 6};
+	                                           .name = "node-1"};
 	client_config = server_config;
 	client_config.side = CONNECTION_CLIENT;
 	client_config.cluster_id = "";
 	client_config.name = "clusterctl";
-	client_config.features = 3;
 	client_config.role = CLUSTERD__WIRE__ROLE__ROLE_CLIENT;
 	server = client = NULL;
 	to_server = to_client = BUFFER_EMPTY;
@@ -122,11 +120,9 @@ static void hello_and_welcome_open_the_connection_and_tell_who_is_there(void **s
 	assert_true(connection_is_open(server));
 	assert_string_equal(connection_peer(server), "clusterctl");
 	assert_int_equal(connection_role(server), CLUSTERD__WIRE__ROLE__ROLE_CLIENT);
-	assert_int_equal(connection_features(server), 3);
 	assert_int_equal(client_next(), CONNECTION_OPENED);
 	assert_string_equal(connection_peer(client), "node-1");
 	assert_string_equal(connection_cluster(client), "c1");
-	assert_int_equal(connection_features(client), 6);
 	assert_int_equal(connection_version(client), PROTOCOL_VERSION);
 	assert_int_equal(connection_version(server), PROTOCOL_VERSION);
 	assert_int_equal(server_next(), CONNECTION_MORE);

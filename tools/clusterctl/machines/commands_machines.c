@@ -49,11 +49,11 @@ static const struct command_line commands[] = {
 	{
 		.words = "machine upgrade",
 		.usage = "[USER@HOST…]",
-		.summary = "take a snapshot, and upgrade these machines or the context's; one at a time from 0.10",
+		.summary = "take a snapshot, and upgrade these machines or the context's; one at a time from 0.11",
 		.example = "clusterctl --context production machine upgrade --package clusterd.deb",
 		.values_max = -1,
 		.flags = {{"--package", NULL, "FILE", "the new Debian package of clusterd"},
-                          {"--yes", NULL, NULL, "stop a cluster from before 0.10 without asking"}},
+                          {"--yes", NULL, NULL, "stop a cluster from before 0.11 without asking"}},
 		.run = run_machine_upgrade,
 		.no_cluster = true,
 	},

@@ -8,6 +8,7 @@
 #include "discovery/whole_file.h"
 #include "net/secret_file.h"
 #include "records/cluster_id.h"
+#include "records/version.h"
 #include "sandbox/words.h"
 #include "workflow/steps/secret_use.h"
 
@@ -440,9 +441,9 @@ static int upgrade_one_at_a_time(struct context *context, struct pending *machin
 }
 
 /* Releases 0.1 and 0.2 tell no version of their members. */
-static bool is_before_0_10(struct arena *arena, struct slice node)
+static bool is_too_old(struct arena *arena, struct slice node)
 {
-	return strverscmp(json_keep(arena, json_get(node, "version")), "0.10") < 0;
+	return strverscmp(json_keep(arena, json_get(node, "version")), RELEASE_OLDEST) < 0;
 }
 
 /* Whether a machine, or a member that it sees, has a release that cannot run beside the new one. */
@@ -450,10 +451,10 @@ static bool must_stop_all(struct arena *arena, const struct pending *machines, s
 {
 	for (size_t i = 0; i < count; i++) {
 		struct slice report = slice_of(machines[i].inspected);
-		if (is_before_0_10(arena, json_get(report, "status")))
+		if (is_too_old(arena, json_get(report, "status")))
 			return true;
 		JSON_EACH (member, json_get(report, "members")) {
-			if (json_is(json_get(member, "state"), "alive") && is_before_0_10(arena, member))
+			if (json_is(json_get(member, "state"), "alive") && is_too_old(arena, member))
 				return true;
 		}
 	}
@@ -465,7 +466,7 @@ static int confirm_outage(const char *nodes, bool is_confirmed)
 {
 	char answer[8];
 	fprintf(stderr,
-	        "A cluster from before release 0.10 cannot be upgraded while it runs. These nodes, with all their "
+	        "A cluster from before release 0.11 cannot be upgraded while it runs. These nodes, with all their "
 	        "tasks and services, will be down until the upgrade ends: %s\n",
 	        nodes);
 	if (is_confirmed)
@@ -486,7 +487,7 @@ static int upgrade_all_at_once(struct context *context, struct pending *machines
 	if (others[0] != '\0')
 		return FAIL_WITH(
 			EXIT_FAILED,
-			"nothing was upgraded, because a cluster from before release 0.10 must be upgraded as a whole, "
+			"nothing was upgraded, because a cluster from before release 0.11 must be upgraded as a whole, "
 			"and these members are left out: %s; name all machines with machine upgrade USER@HOST…, or use "
 			"member remove for one that is gone",
 			others);

@@ -1,6 +1,6 @@
 # shellcheck shell=sh disable=SC2154,SC2034 # see common.sh
 # Replaces the node's package by ./clusterd.deb. clusterctl adds a line that calls one of the functions.
-# upgrade_running does all the work for one node of a running cluster. A cluster from before release 0.10 is stopped instead:
+# upgrade_running does all the work for one node of a running cluster. A cluster from before release 0.11 is stopped instead:
 # clusterctl then calls prepare, stop, install_stopped and await_upgraded, each on all machines before the next one.
 
 # While the node is stopped for the upgrade, this file has its last report, so that an interrupted upgrade can be repeated.
@@ -82,7 +82,7 @@ prepare() {
 		done_with '"upgraded":true'
 		return
 	fi
-	dpkg --compare-versions "$version" ge 0.10 || fail "this clusterctl installs only release 0.10 or later"
+	dpkg --compare-versions "$version" ge 0.11 || fail "this clusterctl installs only release 0.11 or later"
 	download
 	if [ -f $last_report ]; then done_with '"stopped":true'; else done_with; fi
 }

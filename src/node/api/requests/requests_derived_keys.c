@@ -65,7 +65,7 @@ void request_get_publication_keys(const struct request *request)
 	}
 	add_holders(node, asked->holders_hash, &body);
 	body.now_ms = node_wall(node);
-	body.require_tls = true; /* The library of release 0.10 then insists on a ticket, too. */
+	body.require_tls = true;
 	response.body_case = CLUSTERD__WIRE__RESPONSE__BODY_PUBLICATION_KEYS;
 	response.publication_keys = &body;
 	node_respond(node, request->connection, request->stream, &response,
@@ -97,7 +97,7 @@ static void get_ticket(const struct request *request, const Clusterd__Wire__GetT
 	uint64_t holder = is_local ? TICKET_HOLDER_LOCAL : ticket_holder(&credential->key);
 	ticket_issue(node->secret, &target, holder, (struct slice){(const char *)asked->seed.data, asked->seed.len},
 	             node_wall(node), &ticket);
-	body.require_tls = true; /* The library of release 0.10 then insists on a ticket, too. */
+	body.require_tls = true;
 	response.body_case = CLUSTERD__WIRE__RESPONSE__BODY_TICKET;
 	response.ticket = &body;
 	node_respond(node, request->connection, request->stream, &response,
