@@ -3,6 +3,7 @@
 #include "workflow/types/number.h"
 
 #include <math.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -27,8 +28,8 @@ static bool parse_integer(struct slice json, int64_t *ret_integer)
 	int64_t value = 0;
 	for (size_t i = negative; i < json.size; i++) {
 		int digit = json.data[i] - '0';
-		if (digit < 0 || digit > 9 || __builtin_mul_overflow(value, 10, &value) ||
-		    __builtin_add_overflow(value, negative ? -digit : digit, &value))
+		if (digit < 0 || digit > 9 || ckd_mul(&value, value, 10) ||
+		    ckd_add(&value, value, negative ? -digit : digit))
 			return false;
 	}
 	*ret_integer = value;
@@ -94,11 +95,11 @@ static const char *calculate_exactly(char sign, int64_t left, int64_t right, str
 	int64_t result = 0;
 	bool overflow = false;
 	if (sign == '+')
-		overflow = __builtin_add_overflow(left, right, &result);
+		overflow = ckd_add(&result, left, right);
 	else if (sign == '-')
-		overflow = __builtin_sub_overflow(left, right, &result);
+		overflow = ckd_sub(&result, left, right);
 	else if (sign == '*' || (sign == '/' && right == -1))
-		overflow = __builtin_mul_overflow(left, right, &result);
+		overflow = ckd_mul(&result, left, right);
 	else if (right != -1)
 		result = sign == '/' ? left / right : left % right;
 	if (overflow)
