@@ -138,7 +138,6 @@ static void use_image(const struct setting_context *context, struct span place, 
 	check_needs_version(context->checker, FEATURE_CONTAINERS, place, "`health = image`");
 	if (settings_get(context, "image") == NULL)
 		diagnostics_error(context->checker->diagnostics, place, "`health = image` needs `image`");
-	job_avoid_nodes_before(context, FEATURE_CONTAINERS);
 	*check = (struct job_check){.kind = JOB_CHECK_IMAGE, .path = SLICE("")};
 }
 
@@ -180,9 +179,7 @@ static void take_check(struct setting_context *context, const struct syntax_sett
 		check->grace = 1; /* 0 would stand for the image's */
 	const struct syntax_entry *restart = found[ENTRY_RESTART];
 	check->no_restart = restart != NULL && restart->value->kind == SYNTAX_VALUE_FALSE;
-	if (check->no_restart)
-		job_avoid_nodes_before(context, FEATURE_STOP_FIRST);
-	else if (restart != NULL && restart->value->kind != SYNTAX_VALUE_TRUE)
+	if (restart != NULL && !check->no_restart && restart->value->kind != SYNTAX_VALUE_TRUE)
 		setting_refuse(context, &restart->key, restart->value, "true or false");
 	if (found[ENTRY_FAILURES] != NULL)
 		setting_integer(context, &found[ENTRY_FAILURES]->key, found[ENTRY_FAILURES]->value, 1,
@@ -205,5 +202,4 @@ void job_serves(struct setting_context *context, const struct syntax_setting *se
 	struct job_settings *job = context->definition->job;
 	job->serves = (struct job_check){.path = SLICE("/"), .interval = 1000, .timeout = 2 * 1000, .failures = 1};
 	take_check(context, setting, &job->serves);
-	job_avoid_nodes_before(context, FEATURE_REPLICAS);
 }

@@ -200,33 +200,20 @@ static void use_entry_point(const struct setting_context *context, struct job_se
 	job_default_to_docker(context);
 }
 
-static bool has_parts(const struct checker *checker, struct slice name)
-{
-	for (size_t i = 0; i < checker->attachment_count; i++) {
-		if (after(after(checker->attachments[i].path, name), SLICE(IMAGE_PART_INFIX)).size != 0)
-			return true;
-	}
-	return false;
-}
-
 void job_check_image(const struct setting_context *context)
 {
 	struct job_settings *job = context->definition->job;
 	struct image_settings *image = &job->isolation.image;
-	if (job->isolation.network || image->name.size != 0) {
+	if (job->isolation.network || image->name.size != 0)
 		need_sandbox(context, image->name.size != 0      ? "`image`"
 		                      : job->networks.count != 0 ? "`network`"
 		                                                 : "a port with `to`");
-		job_avoid_nodes_before(context, FEATURE_IMAGES);
-	}
 	if (isolation_asks_for_sandbox(&job->isolation) && context->checker->version >= FEATURE_IMAGES)
 		job_avoid_tag(context, job, image->name.size != 0 ? TAG_NO_IMAGES : TAG_NO_SANDBOX);
 	if (image->name.size == 0)
 		return;
 	if (settings_get(context, "exec") == NULL && settings_get(context, "script") == NULL)
 		use_entry_point(context, job);
-	if (context->checker->version >= FEATURE_CONTAINERS && has_parts(context->checker, image->name))
-		job_avoid_nodes_before(context, FEATURE_CONTAINERS);
 	add_secret(context, image->secret, &job->secrets);
 	image->own_stop_signal = settings_get(context, "stop_signal") != NULL;
 	job->task_hash ^= XXH3_64bits(image->pin.data, image->pin.size);

@@ -115,8 +115,6 @@ void setting_isolation(struct setting_context *context, const struct syntax_sett
 		take_paths(context, setting, &isolation->read_only, &isolation->read_only_count);
 	else
 		take_paths(context, setting, &isolation->writable, &isolation->writable_count);
-	if (context->rules == job_rules)
-		job_avoid_nodes_before(context, FEATURE_ISOLATION);
 }
 
 void setting_trusted(struct setting_context *context, const struct syntax_setting *setting)

@@ -76,7 +76,6 @@ void job_timeout_signal(struct setting_context *context, const struct syntax_set
 	if (job->timeout_signal_before >= job->timeout)
 		diagnostics_error(diagnostics, setting->key.span,
 		                  "`timeout_signal` needs a `timeout` that is longer than its `before`");
-	job_avoid_nodes_before(context, FEATURE_PEOPLE);
 }
 
 /* Lost tasks. */
@@ -91,13 +90,9 @@ void job_on_lost(struct setting_context *context, const struct syntax_setting *s
 
 struct slice job_tag_before(unsigned version)
 {
-	static const char *const tags[] = {"clusterd.no-fencing", "clusterd.before-0.3", "clusterd.before-0.4",
-	                                   "clusterd.before-0.5", "clusterd.before-0.6", "clusterd.before-0.7",
-	                                   "clusterd.before-0.8", "clusterd.before-0.9", "clusterd.before-0.10",
-	                                   "clusterd.before-0.11", "clusterd.before-0.12"};
-	_Static_assert(sizeof tags / sizeof *tags == MACHINE_VERSION + 1 - JOB_TAG_FIRST_VERSION, "each version has a tag");
-	assert(version >= JOB_TAG_FIRST_VERSION && version <= MACHINE_VERSION);
-	return slice_of(tags[version - JOB_TAG_FIRST_VERSION]);
+	static_assert(MACHINE_VERSION == 13 && MACHINE_VERSION_OLDEST == 12, "the tag names this release");
+	assert(version == MACHINE_VERSION);
+	return SLICE(TAG_BEFORE "0.12");
 }
 
 struct job_tag *job_tags_without(const struct job_settings *job, struct slice tag, struct arena *arena)
@@ -119,7 +114,8 @@ void job_avoid_tag(const struct setting_context *context, struct job_settings *j
 
 void job_avoid_nodes_before(const struct setting_context *context, unsigned version)
 {
-	job_avoid_tag(context, context->definition->job, job_tag_before(version).data);
+	if (version > MACHINE_VERSION_OLDEST)
+		job_avoid_tag(context, context->definition->job, job_tag_before(version).data);
 }
 
 /* A fenced task is killed `lost_after` after its node last reached the leader, and is replaced only afterwards. Such a job
@@ -127,8 +123,6 @@ void job_avoid_nodes_before(const struct setting_context *context, unsigned vers
 void job_fence(struct setting_context *context, const struct syntax_setting *setting)
 {
 	struct job_settings *job = context->definition->job;
-	if (job->fence)
-		job_avoid_nodes_before(context, FEATURE_LOST_TASKS);
 	if (job->fence && job->lost_after == JOB_LOST_AFTER_UNSET)
 		job->lost_after = JOB_FENCE_DEFAULT_MS;
 	if (job->fence && job->lost_after < JOB_FENCE_MIN_MS)

@@ -104,6 +104,4 @@ void job_secrets(struct setting_context *context, const struct syntax_setting *s
 	struct job_settings *job = context->definition->job;
 	take_uses(context, setting, &job->secrets);
 	check_conflicts(context, job->secrets, job->env, job->env_count);
-	if (job->secrets.count > 0)
-		job_avoid_nodes_before(context, FEATURE_SECRETS);
 }

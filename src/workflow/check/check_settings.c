@@ -112,7 +112,7 @@ void settings_apply(struct setting_context *context, size_t index)
 		setting_bytes(context, setting, rule->zero, member);
 	else if (rule->kind == SETTING_DURATION)
 		setting_duration(context, &setting->key, setting->value, rule->least, rule->most, member);
-	if (rule->for_task && rule->since != 0 && setting_scalar(rule, settings) != rule->preset)
+	if (rule->for_task && setting_scalar(rule, settings) != rule->preset)
 		job_avoid_nodes_before(context, rule->since);
 	if (rule->apply != NULL)
 		rule->apply(context, setting);

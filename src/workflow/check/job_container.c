@@ -24,8 +24,6 @@ bool job_container_object(const struct setting_context *context, const struct sy
 		setting_refuse(context, &setting->key, value, expected);
 		return false;
 	}
-	if (value->entry_count > 0)
-		job_avoid_nodes_before(context, FEATURE_CONTAINERS);
 	return value->entry_count > 0 && setting_fits(context, &setting->key, value, value->entry_count, limit);
 }
 
@@ -34,23 +32,17 @@ void job_init(struct setting_context *context, const struct syntax_setting *sett
 	job_need_image(context, &setting->key);
 	context->definition->job->isolation.init = setting_switch(context, &setting->key, setting->value) ? INIT_OURS
 	                                                                                                  : INIT_NEVER;
-	if (context->definition->job->isolation.init == INIT_NEVER)
-		job_avoid_nodes_before(context, FEATURE_CONTAINERS);
 }
 
 void job_stop_children(struct setting_context *context, const struct syntax_setting *setting)
 {
 	context->definition->job->stop_alone = !setting_switch(context, &setting->key, setting->value);
-	if (context->definition->job->stop_alone)
-		job_avoid_nodes_before(context, FEATURE_CONTAINERS);
 }
 
 void job_root_disk(struct setting_context *context, const struct syntax_setting *setting)
 {
 	job_need_image(context, &setting->key);
 	setting_bytes(context, setting, "the node's default", &context->definition->job->isolation.root_disk);
-	if (context->definition->job->isolation.root_disk != 0)
-		job_avoid_nodes_before(context, FEATURE_CONTAINERS);
 }
 
 /* A version from before FEATURE_CONTAINERS was written for our init, and is always compiled as it was then. */

@@ -93,7 +93,6 @@ static void take_import_or_path(const struct setting_context *context, const str
 	const char *expected = is_path ? "a relative path in quotes, without empty, `.` or `..` parts"
 	                               : "a name of up to 63 letters, digits, `_` and `-`, in quotes";
 	check_needs_version(context->checker, FEATURE_VOLUME_IMPORTS, entry->key.span, is_path ? "`path`" : "`import`");
-	job_avoid_nodes_before(context, FEATURE_VOLUME_IMPORTS);
 	volume->has_import = volume->has_import || !is_path;
 	if (setting_text(context, &entry->key, entry->value, expected, text) &&
 	    (is_path ? text->size == 0 || check_path_fault(*text) != NULL

@@ -92,7 +92,6 @@ void job_network(struct setting_context *context, const struct syntax_setting *s
 		}
 	}
 	job->isolation.network = job->isolation.in_cluster_network = true;
-	job_avoid_nodes_before(context, FEATURE_CONTAINERS);
 	job_avoid_tag(context, job, TAG_NO_NETWORKS);
 }
 

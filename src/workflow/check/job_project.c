@@ -46,7 +46,6 @@ void job_end_alone(struct setting_context *context, const struct syntax_setting 
 static struct container_settings *begin(const struct setting_context *context, const struct syntax_setting *setting)
 {
 	job_need_image(context, &setting->key);
-	job_avoid_nodes_before(context, FEATURE_CONTAINERS);
 	return &context->definition->job->isolation.container;
 }
 
@@ -95,8 +94,6 @@ void job_outbound(struct setting_context *context, const struct syntax_setting *
 	struct job_settings *job = context->definition->job;
 	need_network(context, setting);
 	job->networks.closed = !setting_switch(context, &setting->key, setting->value);
-	if (job->networks.closed)
-		job_avoid_nodes_before(context, FEATURE_ATTACHED_JOBS);
 	if (job->networks.closed && job->worker.enabled)
 		diagnostics_error(context->checker->diagnostics, setting->key.span,
 		                  "a worker must reach its node, so it cannot have `outbound = false`");

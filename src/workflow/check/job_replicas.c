@@ -41,5 +41,4 @@ void job_keys(struct setting_context *context, const struct syntax_setting *sett
 		                  KEYS_NAME_MAX);
 	snprintf(prefix, sizeof prefix, JOB_KEYS_PREFIX "%.*s/", SLICE_ARGS(name));
 	job->keys = slice_of(arena_string(&context->checker->unit->arena, slice_of(prefix)));
-	job_avoid_nodes_before(context, FEATURE_REPLICAS);
 }

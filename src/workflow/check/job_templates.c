@@ -312,7 +312,6 @@ void job_templates(struct setting_context *context, const struct syntax_setting 
 		job->templates.on_change = TEMPLATE_CHANGE_RESTART;
 	for (uint32_t i = 0; i < value->entry_count; i++)
 		take_template(context, &value->entries[i]);
-	job_avoid_nodes_before(context, FEATURE_TEMPLATES);
 }
 
 static bool is_word(const struct syntax_value *value, const char *word, struct arena *arena)

@@ -123,7 +123,6 @@ static void begin_volumes(const struct setting_context *context, struct span pla
 		                  VOLUME_NAME_SIZE_MAX);
 	job->volumes = arena_alloc(&context->checker->unit->arena, JOB_VOLUMES_MAX * sizeof *job->volumes);
 	job->update.stop_first = JOB_STOP_FIRST_ON;
-	job_avoid_nodes_before(context, FEATURE_VOLUMES);
 }
 
 void job_volumes(struct setting_context *context, const struct syntax_setting *setting)

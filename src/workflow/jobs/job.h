@@ -322,9 +322,8 @@ static inline const struct image_settings *definition_image(const struct definit
 }
 
 /* The tag that the leader gives to nodes older than this version of the state machine, which would ignore its settings. */
-#define JOB_TAG_FIRST_VERSION 3
 struct slice job_tag_before(unsigned version);
-#define TAG_BEFORE "clusterd.before-" /* Each such tag but the first begins with this. */
+#define TAG_BEFORE "clusterd.before-" /* Each such tag begins with this. */
 /* Returns a copy of the job's `on` with one more entry, which excludes the tag. */
 struct job_tag *job_tags_without(const struct job_settings *job, struct slice tag, struct arena *arena);
 

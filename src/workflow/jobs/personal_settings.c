@@ -166,12 +166,6 @@ int personal_definition_compile(uint64_t version, const struct personal_job *job
 	if (ret_compiled->partition[0] != '\0' && ret_compiled->partition_tag[0] != '\0')
 		job_enter_partition(settings, ret_compiled->partition, ret_compiled->partition_tag,
 		                    &ret_compiled->registration.unit->arena);
-	/* An older node would not limit the owner, and would tell a task neither its group nor its id. */
-	if (job->by_writer || settings->group || settings->task_ids) {
-		settings->on = job_tags_without(settings, job_tag_before(FEATURE_DEFAULT_ISOLATION),
-		                                &ret_compiled->registration.unit->arena);
-		settings->on_count++;
-	}
 	code = check_values(settings, error);
 	if (code != 0)
 		personal_definition_finish(ret_compiled);

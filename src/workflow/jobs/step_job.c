@@ -6,7 +6,7 @@
 
 static void derive_tags(const struct process_settings *process, struct job_settings *job, struct arena *arena)
 {
-	job->on = arena_alloc(arena, (process->on_count + 2) * sizeof *job->on);
+	job->on = arena_alloc(arena, (process->on_count + 1) * sizeof *job->on);
 	for (const struct slice *tag = process->on; job->on_count < process->on_count; tag++) {
 		bool without = tag->size != 0 && tag->data[0] == '!';
 		job->on[job->on_count++] = (struct job_tag){{tag->data + without, tag->size - without}, without};
@@ -16,12 +16,6 @@ static void derive_tags(const struct process_settings *process, struct job_setti
 			slice_of(process->isolation.image.name.size != 0 ? TAG_NO_IMAGES : TAG_NO_SANDBOX), true};
 	else if (isolation_is_required(&process->isolation))
 		job->on[job->on_count++] = (struct job_tag){SLICE(TAG_NO_ISOLATION), true};
-	unsigned needed = process->output != NULL ? FEATURE_OUTPUTS : FEATURE_STEP_RESOURCES;
-	if (process->stdin_form != STDIN_UNSET || process->prepare.size != 0)
-		needed = FEATURE_STEP_SETUP;
-	if (process->isolation.registrar != REGISTRAR_UNRECORDED)
-		needed = FEATURE_DEFAULT_ISOLATION;
-	job->on[job->on_count++] = (struct job_tag){job_tag_before(needed), true};
 }
 
 /* A `with` may meet a newer version of its process that has the GPUs in the other setting. `gpus` counts then. */

@@ -33,7 +33,6 @@ void trust_record(struct checker *checker, struct definition *definition)
 	definition->fingerprint ^= marks[isolation->registrar];
 	if (job == NULL || isolation->registrar == REGISTRAR_UNRECORDED)
 		return;
-	job_avoid_nodes_before(&context, FEATURE_DEFAULT_ISOLATION);
 	if (isolation_is_required(isolation))
 		job_avoid_tag(&context, job, TAG_NO_ISOLATION);
 	if (!isolation_asks_for_sandbox(isolation)) /* Another registrar may give its tasks another user. */

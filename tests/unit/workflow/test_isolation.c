@@ -59,9 +59,8 @@ static void old_nodes_get_no_isolated_work(void **state)
 	for (size_t i = 0; i < sizeof settings / sizeof *settings; i++) {
 		char *source = mem_format("job j { exec = [\"a\"] %s on = \"gpu\" }", settings[i]);
 		const struct job_settings *job = registered(source, "j")->job;
-		assert_int_equal(job->on_count, i == 0 ? 2 : 3);
-		assert_true(i == 0 || (job->on[2].without && slice_is(job->on[2].text, TAG_NO_SANDBOX)));
-		assert_true(job->on[1].without && slice_is(job->on[1].text, "clusterd.no-fencing"));
+		assert_int_equal(job->on_count, i == 0 ? 1 : 2);
+		assert_true(i == 0 || (job->on[1].without && slice_is(job->on[1].text, TAG_NO_SANDBOX)));
 		mem_free(source);
 		registry_fixture_finish(&fixture);
 		registry_fixture_init(&fixture);
@@ -131,11 +130,11 @@ static void same_text_gets_a_version_only_for_other_trust(void **state)
 	const struct definition *writers = registered_by(REGISTRAR_WRITER, plain);
 	assert_true(writers->version == 2 && !trust_is_implied(writers));
 	assert_true(writers->job->task_hash != stored->job->task_hash);
-	assert_true(avoids(writers, "clusterd.before-0.11") && avoids(writers, TAG_NO_ISOLATION));
+	assert_true(avoids(writers, TAG_NO_ISOLATION));
 	assert_int_equal(writers->since, FEATURE_DEFAULT_ISOLATION);
 	const struct definition *admins = registered_by(REGISTRAR_ADMIN, plain);
 	assert_true(admins->version == 3 && admins->job->task_hash != writers->job->task_hash);
-	assert_true(avoids(admins, "clusterd.before-0.11") && !avoids(admins, TAG_NO_ISOLATION));
+	assert_true(!avoids(admins, TAG_NO_ISOLATION));
 	assert_ptr_equal(registered_by(REGISTRAR_WRITER, plain), admins);
 	stored = registered_by(REGISTRAR_UNRECORDED, sandboxed);
 	assert_false(trust_is_implied(stored));
