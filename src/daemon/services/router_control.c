@@ -44,7 +44,6 @@ struct router_control {
 	int lock;
 	struct buffer own_lines; /* of each map */
 	uint16_t port;
-	uint32_t mtu;
 	uint32_t loopback; /* the node's address, if it is one of those; otherwise 0 */
 	char public_key[TUNNEL_KEY_TEXT_SIZE];
 	struct jobs *thread;
@@ -61,7 +60,7 @@ struct router_control {
 		struct error failure;
 		bool needed;
 		bool leaving;
-		const char *replaced; /* why it has stopped an old router; NULL: it has not */
+		bool replaced; /* It has stopped a router that is too old. */
 	} work;
 };
 
@@ -135,26 +134,15 @@ static void start_router(struct router_control *control)
 	mem_free(env[0]);
 }
 
-/* A router outlives an upgrade, so that no connection breaks. But one of release 0.4 ignores the option network-mtu, and
- * newer versions of nft refuse its rules. */
-static const char *why_replace(const struct router_control *control)
+/* A router outlives an upgrade, so that no connection breaks. So one of release 0.4 may still run, which cannot follow
+ * today's maps. */
+static bool router_is_too_old(const struct router_control *control)
 {
 	char text[STATUS_SIZE];
 	struct slice status = read_status(control, text);
 	struct slice value;
-	long long mtu = 0;
-	if (json_member(status, SLICE(ROUTER_GENERATION_KEY), &value) ||
-	    !json_member(status, SLICE("network_mtu"), &value) || json_integer(value, 0, UINT32_MAX, &mtu) != 0)
-		return NULL;
-	const struct buffer *map = &control->work.map;
-	if (memmem(map->data, map->size, "\nclosed ", 8) != NULL || memmem(map->data, map->size, "\nfixed ", 7) != NULL)
-		return "it does not know the setting `outbound`, or an address as an alias";
-	if (memmem(map->data, map->size, "\nstandby", 8) != NULL ||
-	    memmem(map->data, map->size, "\ningress ", 9) != NULL)
-		return "it does not know the setting `serves`, or the ingress";
-	if (control->mtu != 0 && control->mtu != mtu)
-		return "it does not know the option network-mtu";
-	return router_old_names_are_refused() ? "this version of nft refuses its rules" : NULL;
+	return json_member(status, SLICE("network_mtu"), &value) &&
+	       !json_member(status, SLICE(ROUTER_GENERATION_KEY), &value);
 }
 
 /* It cleans up and exits. The monitors then attach their tasks to the next one. */
@@ -179,8 +167,8 @@ static void stop_router(const struct router_control *control)
 static void run_work(struct job *job)
 {
 	struct router_control *control = (struct router_control *)job;
-	control->work.replaced = control->work.map.size != 0 && router_runs(control) ? why_replace(control) : NULL;
-	if (control->work.replaced != NULL)
+	control->work.replaced = control->work.map.size != 0 && router_runs(control) && router_is_too_old(control);
+	if (control->work.replaced)
 		stop_router(control);
 	if (control->work.write && control->work.map.size == 0)
 		unlinkat(control->directory, ROUTER_MAP, 0);
@@ -246,10 +234,8 @@ static void end_work(struct job *job)
 	control->busy = false;
 	control->failure = control->work.failure;
 	buffer_finish(&control->work.map);
-	if (control->work.replaced != NULL)
-		log_write(LOG_WARNING, "network",
-		          "replacing the router of release 0.4, because %s; connections may break",
-		          control->work.replaced);
+	if (control->work.replaced)
+		log_write(LOG_WARNING, "network", "replacing the router of release 0.4; connections may break");
 	report_status(control);
 	if (control->unwritten)
 		loop_timer_set(control->timer, now);
@@ -380,7 +366,6 @@ struct router_control *router_control_create(struct loop *loop, const struct rou
 	control->directory = control->lock = -1;
 	control->port = options->port != 0 ? options->port : (uint16_t)((node_port + PORT_OFFSET - 1) % UINT16_MAX + 1);
 	control->timer = loop_timer_create(loop, begin_work, control);
-	control->mtu = options->mtu;
 	if (options->mtu != 0)
 		buffer_format(&control->own_lines, "mtu %u\n", options->mtu);
 	control->loopback = add_endpoint(control, options->node);

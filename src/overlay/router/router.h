@@ -38,7 +38,5 @@ struct router_trial {
 /* Loads a sample of every rule, and creates a link, in a network namespace that it then discards. With `tunnel` it also
  * tries the kernel's WireGuard. Each of up to three programs may take `time_limit`. Any thread may call it. */
 void router_try(msec time_limit, bool tunnel, struct router_trial *ret_trial);
-/* Whether nft loads the sample, but not with the names that a router of release 0.4 uses. It blocks likewise. */
-bool router_old_names_are_refused(void);
 
 #endif

@@ -13,9 +13,6 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-#define NAME_PREFIX "clusterd_"
-#define OLD_NAMES_MS 10000
-
 /* It has an element for every set, and a task on this node and on another. */
 static const char sample_map[] = "range 10.213.0.0/16\nself 10.213.0.1 10.213.0.2\nendpoint 9189 127.0.0.1\n"
 				 "service sample 10.213.0.3 web\n"
@@ -35,7 +32,7 @@ static void write_sample(struct buffer *out)
 	rules_for_host(&view, LINK_PREFIX "00000000", &table);
 	nft_write_whole(&table, out);
 	nft_table_finish(&table);
-	rules_for_task(NAME_PREFIX "task", out);
+	rules_for_task("clusterd_task", out);
 	network_view_finish(&view);
 }
 
@@ -121,27 +118,4 @@ void router_try(msec time_limit, bool tunnel, struct router_trial *ret_trial)
 	else if (link_failure.code != 0)
 		error_set(&trial->obstacle, link_failure.code, "no veth link can be made: %s", link_failure.text);
 	trial->temporary = trial->obstacle.code != 0 && trial->obstacle.code != ERR_UNSUPPORTED;
-}
-
-bool router_old_names_are_refused(void)
-{
-	const char *const nft[] = {"nft", "-f", "-", NULL};
-	struct buffer rules = BUFFER_EMPTY;
-	struct buffer old = BUFFER_EMPTY;
-	struct error failure = {0};
-	int namespace = create_namespace();
-	if (namespace < 0)
-		return false;
-	write_sample(&rules);
-	const char *rest = buffer_string(&rules);
-	for (const char *name; (name = strstr(rest, NAME_PREFIX)) != NULL; rest = name + strlen(NAME_PREFIX))
-		buffer_append(&old, rest, (size_t)(name - rest));
-	buffer_append_string(&old, rest);
-	try_once(namespace, nft, buffer_slice(&old), OLD_NAMES_MS, &failure);
-	bool refused = failure.code == ERR_IO &&
-	               try_once(namespace, nft, buffer_slice(&rules), OLD_NAMES_MS, NULL) == ROUTER_PRESENT;
-	close(namespace);
-	buffer_finish(&old);
-	buffer_finish(&rules);
-	return refused;
 }
