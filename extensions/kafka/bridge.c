@@ -3,8 +3,6 @@
  * it for a moment, the only effect is duplicate messages. */
 #include "bridge.h"
 
-#include "records/version.h"
-
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,9 +11,9 @@
 #define CONFIRMATION_POLL_MS 5
 #define WARNING_INTERVAL_MS 5000
 #define FAILURE_PAUSE_MS 5000
-#define CLUSTER_SQL                                                                       \
-	"SELECT (SELECT 1 FROM setting WHERE name = 'paused' AND value = 'true'), value," \
-	" (SELECT CAST(value AS INTEGER) FROM meta WHERE key = 'machine_version') FROM meta WHERE key = 'cluster_id'"
+#define CLUSTER_SQL                                                                                             \
+	"SELECT (SELECT 1 FROM setting WHERE name = 'paused' AND value = 'true'), value FROM meta WHERE key = " \
+	"'cluster_id'"
 
 static const char *const metric_names[METRICS] = {
 	"active",          "position",     "events_missed", "assignments", "commands",
@@ -124,9 +122,7 @@ static void cluster_read(void *context, struct clusterd_reply *reply, const stru
 	}
 	rows.data = clusterd_reply_value(reply, &rows.size);
 	struct slice row = json_at(rows, 0);
-	uint64_t version = 0;
-	bridge->is_upgraded = value_integer(json_at(row, 2), &version) && version >= FEATURE_KAFKA_BRIDGE;
-	if (bridge->cluster == CLUSTER_RUNNING || !value_is_string(json_at(row, 1)))
+	if (!value_is_string(json_at(row, 1)))
 		return;
 	char *id = value_unquote(json_at(row, 1));
 	snprintf(bridge->cluster_id, sizeof bridge->cluster_id, "%s", id);
@@ -141,12 +137,12 @@ static void cluster_read(void *context, struct clusterd_reply *reply, const stru
 /* A backup that is restored for a drill must not use the topics and offsets of the cluster that it was taken from. */
 static bool may_start(struct bridge *bridge)
 {
-	if (bridge->cluster == CLUSTER_RUNNING && bridge->is_upgraded)
+	if (bridge->cluster == CLUSTER_RUNNING)
 		return true;
 	if (bridge->cluster_query == NULL && bridge->now_ms >= bridge->cluster_query_ms)
 		bridge->cluster_query = clusterd_query_begin(bridge->client, CLUSTER_SQL, NULL, 0, REQUEST_TIMEOUT_MS,
 		                                             cluster_read, bridge);
-	return bridge->cluster == CLUSTER_RUNNING;
+	return false;
 }
 
 static void run_flows(struct bridge *bridge)

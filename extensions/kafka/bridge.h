@@ -101,7 +101,6 @@ struct bridge {
 	bool failed;                                                       /* this node must hand the bridge over */
 	enum { CLUSTER_UNKNOWN, CLUSTER_PAUSED, CLUSTER_RUNNING } cluster; /* as read after winning the election */
 	char cluster_id[CLUSTER_ID_SIZE];
-	bool is_upgraded; /* The cluster has the state machine of release 0.11, or a later one. */
 	struct clusterd_request *cluster_query;
 	int64_t cluster_query_ms; /* when to ask again */
 	struct standby standby;

@@ -13,7 +13,6 @@
 #include "bridge.h"
 
 #include "catalog/event_queries.h"
-#include "records/version.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -215,15 +214,15 @@ static void old_call_found(void *context, struct clusterd_reply *reply, const st
 		ignore(input);
 }
 
-/* Until the state machine is upgraded, a node of release 0.10 can have published any call. */
+/* Kafka can still have the answer to a call that release 0.10 or earlier has published. */
 static void find_old_call(struct input *input, struct call_key key)
 {
 	char sql[384];
 	snprintf(sql, sizeof sql,
 	         "SELECT 1 FROM pi_history WHERE instance = %" PRIu64 " AND ref = %" PRIu64
-	         " AND (seq <= (SELECT CAST(value AS INTEGER) FROM meta WHERE key = '" META_LAST_OLD_EVENT "')"
-	         " OR (SELECT CAST(value AS INTEGER) FROM meta WHERE key = 'machine_version') < %d) LIMIT 1",
-	         key.instance, key.ref, FEATURE_KAFKA_BRIDGE);
+	         " AND seq <= (SELECT CAST(value AS INTEGER) FROM meta WHERE key = '" META_LAST_OLD_EVENT "')"
+	         " LIMIT 1",
+	         key.instance, key.ref);
 	input_await(input, clusterd_query_begin(input->bridge->client, sql, NULL, 0, REQUEST_TIMEOUT_MS, old_call_found,
 	                                        input));
 }

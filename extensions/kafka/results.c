@@ -317,16 +317,12 @@ static bool run_connection(struct results *results)
 	return false;
 }
 
-/* The leader may lack the table unpublished_event until every server is upgraded. */
 static struct clusterd_request *read_page(struct results *results)
 {
 	struct bridge *bridge = results->bridge;
 	char after[24];
 	char limit[24];
 	const char *parameters[] = {after, limit};
-	if (!bridge->is_upgraded)
-		return clusterd_history_read_keyed_begin(bridge->client, results->position, PAGE_EVENTS,
-		                                         REQUEST_TIMEOUT_MS, page_read, results);
 	snprintf(after, sizeof after, "%" PRIu64, results->position);
 	snprintf(limit, sizeof limit, "%d", PAGE_EVENTS);
 	return clusterd_query_begin(bridge->client, EVENTS_TO_PUBLISH, parameters, 2, REQUEST_TIMEOUT_MS, page_read,

@@ -145,13 +145,6 @@ bool settling_take_answer(struct store *store, uint64_t node, const struct clust
                           struct bytes *ret_settled_for)
 {
 	struct reader reader = {.rest = {reply->data, reply->size}};
-	ret_settled_for->size = 0;
-	/* A replica of release 0.10 only says whether it is filled, and then counts as it does in that release. */
-	if (reply->size == 1) {
-		if (copy_state_is_yes(reply))
-			roster_epochs(&store->roster, ret_settled_for);
-		return true;
-	}
 	bytes_assign(ret_settled_for, read_string(&reader));
 	return !reader.bad && store_take_greeting(store, node, reader.rest);
 }

@@ -379,8 +379,6 @@ int backup_restore_volumes(struct backup *backup, const struct backup_selection 
 
 /* ---- task.c ---- */
 
-/* What stands for a job's definition in the setting BACKUP_APPROVAL_SETTING. */
-const char *backup_approval_of(struct backup *backup, struct slice source);
 /* Does the work of a task, in its working directory. `request` is a JSON array with the action and its arguments. */
 int backup_task(const char *socket, const char *allocation, const char *request, bool strict);
 /* Exits after backup_task if the node has started this process for one, and otherwise returns. */

@@ -3,13 +3,7 @@
  * no file or directory, is saved only if an active job gives it a `backup` method. */
 #include "backup/backup.h"
 
-#include "queries/instance_statements.h"
-#include "records/version.h"
-
 #include <stdlib.h>
-
-/* During an upgrade, some servers lack the table host_path. */
-#define NO_STAMPS "(SELECT '' AS job, '' AS path, '' AS node, '' AS stamp WHERE 0)"
 
 static bool has_method(const struct backup_volume *path)
 {
@@ -47,13 +41,8 @@ int backup_find_host_paths(struct backup *backup)
 
 int backup_list_host_paths(struct backup *backup, struct backup_volume **ret_paths, size_t *ret_count)
 {
-	const char *version = "";
 	const char *listing = "";
-	int code = backup_query(backup, SQL_MACHINE_VERSION, NULL, &version);
-	bool has_stamps = strtol(version, NULL, 10) >= FEATURE_HOST_PATHS;
-	if (code == EXIT_SUCCESS)
-		code = backup_query(backup, has_stamps ? BACKUP_PATHS_SQL("host_path") : BACKUP_PATHS_SQL(NO_STAMPS),
-		                    NULL, &listing);
+	int code = backup_query(backup, BACKUP_PATHS_SQL, NULL, &listing);
 	const struct slice rows = slice_of(code == EXIT_SUCCESS ? listing : "[]");
 	backup_plan_volumes(&backup->arena, rows, ret_paths);
 	struct backup_volume *path = *ret_paths;

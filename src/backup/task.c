@@ -28,7 +28,8 @@ static int connect_to_node(struct backup *backup)
 	                                                                        : backup_fail("%s", failure.text);
 }
 
-const char *backup_approval_of(struct backup *backup, struct slice source)
+/* This is what stands for a job's definition in the setting BACKUP_APPROVAL_SETTING. */
+static const char *approval_of(struct backup *backup, struct slice source)
 {
 	char hash[DIGEST_SIZE];
 	struct digest *digest = digest_create();
@@ -43,7 +44,7 @@ static int check_approval(struct backup *backup, const char *source)
 	const char *approved;
 	int code = backup_query(backup, "SELECT value FROM setting WHERE name = ?1", BACKUP_APPROVAL_SETTING,
 	                        &approved);
-	if (code != EXIT_SUCCESS || strstr(approved, backup_approval_of(backup, slice_of(source))) != NULL)
+	if (code != EXIT_SUCCESS || strstr(approved, approval_of(backup, slice_of(source))) != NULL)
 		return code;
 	return backup_fail(
 		"this node has the option sandbox-strict, so it needs a configuration that `admin` has stored; "

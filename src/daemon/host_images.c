@@ -27,9 +27,9 @@ static void remember(void *context, struct slice name, const struct image_record
 	node_image_remember(((struct host *)context)->node, name, record);
 }
 
-static bool ask(void *context, const struct image_settings *image)
+static void ask(void *context, const struct image_settings *image)
 {
-	return node_image_ask(((struct host *)context)->node, image);
+	node_image_ask(((struct host *)context)->node, image);
 }
 
 void host_open_images(struct host *host)

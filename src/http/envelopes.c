@@ -2,10 +2,6 @@
  * signal is the value itself, so an SDK that has types for it wraps both in an envelope. */
 #include "http/internal.h"
 
-#include "base/memory.h"
-
-#define WITHOUT_TYPES "WITH RECURSIVE value_types (instance, kind, position, types) AS (SELECT 0, 0, 0, 0 WHERE 0) "
-
 ProtobufCBinaryData types_in_member(const struct parameter_value *member)
 {
 	if (member == NULL || !member->given || slice_is(member->text, "null"))
@@ -47,18 +43,4 @@ void write_types(struct json_writer *json, const char *name, ProtobufCBinaryData
 {
 	if (types.len != 0)
 		json_write_raw(json, name, (struct slice){(const char *)types.data, types.len});
-}
-
-/* An agent does not know the version of the servers. No value has types while one of them is that old. */
-bool repeat_without_types(struct exchange *exchange, const Clusterd__Wire__Error *error)
-{
-	struct native *native = &exchange->native;
-	if (error->code != ERR_INVALID)
-		return false;
-	char *sql = mem_format(WITHOUT_TYPES "%s", native->message.query->sql);
-	native->message.query->sql = arena_string(&exchange->arena, slice_of(sql));
-	mem_free(sql);
-	native->failed = NULL;
-	native_send(native, SLICE(""), native->done);
-	return true;
 }

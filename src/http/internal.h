@@ -244,15 +244,12 @@ bool envelope_of_args(struct exchange *exchange, struct slice *ret_args, Protobu
 bool envelope_of_value(struct exchange *exchange, struct slice *ret_value, ProtobufCBinaryData *ret_types);
 ProtobufCBinaryData types_in_member(const struct parameter_value *member);               /* which may be NULL */
 void write_types(struct json_writer *json, const char *name, ProtobufCBinaryData types); /* unless they are empty */
-/* For a query of the table value_types, which a server of release 0.10 lacks. */
-bool repeat_without_types(struct exchange *exchange, const Clusterd__Wire__Error *error);
 
 /* rows.c */
 #define TYPES_AT(instance, kind, position)                                                                            \
 	"(SELECT types FROM value_types WHERE instance = " instance " AND kind = '" kind "' AND position = " position \
 	")"
 struct query {
-	bool reads_types; /* with TYPES_AT */
 	struct buffer sql;
 	char *parameters[ROUTE_PARAMETERS_MAX];
 	size_t count;

@@ -44,7 +44,6 @@ void query_send(struct exchange *exchange, struct query *query, uint32_t limit, 
 	memcpy(body->parameters, query->parameters, query->count * sizeof *body->parameters);
 	body->n_parameters = query->count;
 	body->row_limit = limit;
-	exchange->native.failed = query->reads_types ? repeat_without_types : NULL;
 	buffer_finish(&query->sql);
 	native_send(&exchange->native, SLICE(""), done);
 }

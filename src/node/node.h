@@ -468,8 +468,8 @@ void node_image_resolved(struct node *node, uint64_t token, const struct image_r
 /* Whether the cluster knows this digest of the image. The record is always set, and is valid until the next call. */
 bool node_image_known(const struct node *node, struct slice name, struct slice digest, struct image_record *ret_record);
 void node_image_remember(struct node *node, struct slice name, const struct image_record *record);
-/* Asks the leader for the manifests and the login of a pull. The question may get lost. False: it is too old to answer. */
-bool node_image_ask(struct node *node, const struct image_settings *image);
+/* Asks the leader for the manifests and the login of a pull. The question may get lost. */
+void node_image_ask(struct node *node, const struct image_settings *image);
 void node_image_report(struct node *node, struct slice pin, enum image_state state, const char *text);
 void node_call_renew(struct node *node, struct call_id call);
 void node_call_timed_out(struct node *node, struct call_id call, struct slice message);

@@ -193,11 +193,8 @@ static void add_if_not_isolated(void *context, const struct definition *definiti
 		            definition->version);
 }
 
-/* Before the upgrade is complete, a new version would not be isolated either. */
 static void find_not_isolated(const struct node *node, struct problem_list *problems)
 {
-	if (machine_version(node->machine) < FEATURE_DEFAULT_ISOLATION)
-		return;
 	registry_each_newest(machine_registry(node->machine), add_if_not_isolated, problems);
 	for (const struct job *job = machine_jobs(node->machine); job != NULL; job = job->hh.next) {
 		if (!job_is_personal(job))

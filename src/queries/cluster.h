@@ -75,13 +75,10 @@
 #define LIVE_NODE_ID "SELECT ?1, max(id) FROM node WHERE name = ?1 AND state = 'alive'"
 #define KEYS_BELOW "SELECT key FROM kv WHERE key > ?1 || '/' AND key < ?1 || '0'"
 
-/* This changes nothing. It remains because nodes of release 0.10 allow only this text of NODE_TABLE to a personal token. */
-#define WITH_RESOURCES " NATURAL LEFT JOIN (SELECT NULL AS resources WHERE 0)"
-
 /* The node with the name or id ?1, or all. ?2 is a JSON object with what gossip knows of each node's id, and ?3 is NODE_ROOM. */
 #define NODE_TABLE \
 	"WITH held AS MATERIALIZED (SELECT node, r.key AS resource, sum(json_array_length(r.value)) AS number" \
-	" FROM allocation INDEXED BY allocation_finished" WITH_RESOURCES ", json_each(resources) AS r" \
+	" FROM allocation INDEXED BY allocation_finished, json_each(resources) AS r" \
 	" WHERE finished_ms IS NULL GROUP BY 1, 2)" \
 	"SELECT id, name, role, state, eligible, coalesce(drain, '') AS drain, drain_until_ms," \
 	" cpu / 1000.0 AS cpu, memory, tasks, coalesce(json_extract(?2, '$.' || id || '.memory_limits'), '') AS memory_limits," \
@@ -90,7 +87,7 @@
 	"  FROM json_each(resources) AS r LEFT JOIN held ON held.node = n.id AND resource = r.key), '') AS resources," \
 	" ?3 ->> ('$.' || id || '[0]') AS reserved_cpu, ?3 ->> ('$.' || id || '[1]') AS free_cpu," \
 	" ?3 ->> ('$.' || id || '[2]') AS reserved_memory, ?3 ->> ('$.' || id || '[3]') AS free_memory" \
-	" FROM (" NODE_LISTING ") AS n" WITH_RESOURCES " WHERE ?1 = '' OR name = ?1 OR CAST(id AS TEXT) = ?1 ORDER BY name, id"
+	" FROM (" NODE_LISTING ") AS n WHERE ?1 = '' OR name = ?1 OR CAST(id AS TEXT) = ?1 ORDER BY name, id"
 
 #define SERVER_ADDRESSES "SELECT group_concat(address) FROM node WHERE role = 'server' AND state = 'alive'"
 

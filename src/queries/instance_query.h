@@ -11,7 +11,7 @@
 
 #define INSTANCE_QUERY_COLUMNS "id, key, process, version, state, args, result, error, started_ms, finished_ms"
 
-/* This is simply the column. The form remains because nodes of release 0.10 allow only these texts to a token with a scope. */
+/* This is simply the column. The form remains because nodes of release 0.11 allow only these texts to a token with a scope. */
 #define INSTANCE_NEWER_COLUMN(name)                                                                                  \
 	"(SELECT (SELECT " name " FROM pi_instance AS own WHERE own.id = pi_instance.id) FROM (SELECT NULL AS " name \
 	"))"
@@ -50,8 +50,8 @@ enum {
 	ONLY_BEHIND_QUEUE = 64,         /* they are queued, or await a descendant that is */
 	ONLY_OLD_BUILDS_OR_TASKS = 128, /* they run on an old build, or will as plain tasks */
 	ONLY_AWAITED = 256,             /* a parent would see their end */
-	/* A filter by error finds the same instances with this, but through an index. Nodes of release 0.10 refuse the
-	 * resulting statement to a token with a scope, so the sender decides. */
+	/* A filter by error finds the same instances with this, but through an index. Release 0.11 sends the statement
+	 * without it too, and a token with a scope can use only exact texts. */
 	ONLY_WITH_ERROR = 512,
 };
 

@@ -40,13 +40,6 @@ static const char *const statements[] = {
 	SQL_TIMELINE_CALLS(SQL_SHORT_CALL_VALUES) SQL_PAGE("ref"),
 	SQL_TIMELINE_SOURCES SQL_PAGE("ref"),
 	SQL_TIMELINE_CAUSES SQL_PAGE("seq"),
-	/* The clusterctl of release 0.10 sends these. */
-	"SELECT process, min(detail ->> '$.host_path') FROM pi_history AS h CROSS JOIN pi_call USING (instance, ref)"
-	" WHERE h.instance = CAST(?1 AS INTEGER) AND h.kind = 'reused' AND detail ->> '$.host_path' IS NOT NULL"
-	" GROUP BY process",
-	"SELECT 1 FROM sqlite_schema WHERE name = 'instance_label'",
-	"SELECT 1 FROM sqlite_schema WHERE name = 'instance_parent'",
-	"SELECT 1 FROM sqlite_schema WHERE name = 'request'",
 };
 /* NOLINTEND(bugprone-suspicious-missing-comma) */
 

@@ -11,15 +11,10 @@
  * The server replaces both parameters with those names. */
 #define WHO_ASKS "SELECT value, ?1 AS token, ?2 AS user FROM meta WHERE key = 'machine_version'"
 
-/* One of these follows WITH_LISTED_JOBS, and defines `shown_job`, which adds `owner` and `label`. The second is
- * for personal tokens, to which nodes of release 0.10 allow only that text. */
-#define SHOWN_JOBS_OF(columns) ", shown_job AS NOT MATERIALIZED (SELECT " columns " FROM listed_job) "
-#define OWNER_AND_LABEL "coalesce(job_owner, started_by) AS owner, job_label AS label"
-#define SHOWN_JOBS SHOWN_JOBS_OF("*, " OWNER_AND_LABEL)
-#define PUBLIC_JOBS \
-	SHOWN_JOBS_OF("id, name, version, type, state, priority, count, running, completed, failed, lost, submitted_ms," \
-	" started_ms, next_ms, finished_ms, parent, health, verdict, verdict_cause, NULL AS verdict_reason, NULL AS error, " \
-	OWNER_AND_LABEL)
+/* This follows WITH_LISTED_JOBS, and defines `shown_job`, which adds `owner` and `label`. */
+#define SHOWN_JOBS \
+	", shown_job AS NOT MATERIALIZED (SELECT *, coalesce(job_owner, started_by) AS owner, job_label AS label" \
+	" FROM listed_job) "
 
 /* The Unix socket and DIR/token count as one caller, since both stand for the cluster's administrator. */
 #define CALLER_OF(token) "iif(" token " = 'local', 'cluster', " token ")"

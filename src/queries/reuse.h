@@ -15,8 +15,6 @@
 	" 'machine_version', (SELECT CAST(value AS INTEGER) FROM meta WHERE key = 'machine_version')," \
 	" 'last_old_unit', (SELECT CAST(value AS INTEGER) FROM meta WHERE key = 'last_old_unit'))" REUSE_PAGE
 #define DRY_RUN_UNITS \
-	"SELECT json_object('id', id, 'files', json(files), 'attachments', json(attachments)) FROM unit ORDER BY id" REUSE_PAGE
-#define DRY_RUN_UNITS_WITH_REGISTRAR \
 	"SELECT json_object('id', id, 'files', json(files), 'attachments', json(attachments), 'registrar', " SQL_REGISTRAR ")" \
 	" FROM unit ORDER BY id" REUSE_PAGE
 /* A caller sees the names of its own namespace without a prefix. */

@@ -52,13 +52,8 @@
 #define SHARED_VOLUME_LOCATION \
 	"SELECT node_id, " VOLUME_STAMP_SQL " FROM (" VOLUME_LISTING ") AS v WHERE job = 'all-jobs' AND name = ?1"
 
-/* How many of DRAINED_UNHEALTHY have a volume on that node. */
+/* How many of DRAINED_UNHEALTHY have a volume or a host path on that node. */
 #define DRAINED_BOUND \
-	DRAINED_TASKS(" AND EXISTS (SELECT 1 FROM volume AS v WHERE v.job IN (j.name, 'all-jobs') AND " VOLUME_IS_OF_TASK \
-	" AND v.node = (SELECT name FROM node WHERE id = a.node))")
-
-/* The same with the tasks that have a host path on that node. */
-#define DRAINED_BOUND_WITH_PATHS \
 	DRAINED_TASKS(" AND (EXISTS (SELECT 1 FROM volume AS v WHERE v.job IN (j.name, 'all-jobs') AND " VOLUME_IS_OF_TASK \
 	" AND v.node = (SELECT name FROM node WHERE id = a.node)) OR EXISTS (SELECT 1 FROM host_path AS h" \
 	" WHERE h.job = j.name AND h.task = a.task AND h.node = (SELECT name FROM node WHERE id = a.node)))")

@@ -69,11 +69,6 @@
 #define DEFINITION_EXISTS "SELECT name FROM process WHERE name = ?1"
 #define NEWEST_VERSION "SELECT max(version) FROM process WHERE name = ?1"
 
-/* NAME@VERSION of the definition in the JSON array ?1 whose text is ?2. */
-#define REGISTERED_WITH_SOURCE \
-	"SELECT name || '@' || version FROM json_each(?1) AS r JOIN process ON name = r.value ->> 'name'" \
-	" AND version = r.value ->> 'version' WHERE source = ?2"
-
 /* The call that the instance's error names, or else the last failure, preferably one that no scope has caught. */
 #define SQL_FAILED_CALL \
 	"SELECT ref FROM pi_call WHERE instance = CAST(?1 AS INTEGER) AND state = 'failed' AND kind = 'process'" \

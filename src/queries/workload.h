@@ -3,9 +3,7 @@
 #define CLUSTERD_QUERIES_WORKLOAD_H
 
 /* clang-format off */
-/* A column of the row's job. Nodes of release 0.10 allow only this form of it to a personal token. */
-#define OF_WORK(column) \
-	"(SELECT (SELECT " column " FROM job AS o WHERE o.id = workload.job) FROM (SELECT NULL AS " column "))"
+#define OF_WORK(column) "(SELECT " column " FROM job AS o WHERE o.id = workload.job)"
 
 /* ?1 is the leader's answer to ExplainWorkload. ?2 to ?6 are a job, process or workflow, a state, a token, a node and an
  * owner. An empty one matches all. */

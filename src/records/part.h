@@ -16,7 +16,7 @@ enum part_kind {
 	PART_VOLUME, /* Reserves a shared volume on the node `value`. */
 	PART_STOP,   /* Stops the job with this name, if it is active. */
 	PART_RESTART,
-	PART_BACKUP_APPROVAL, /* Sets the setting that lists the approved backup jobs. */
+	PART_BACKUP_APPROVAL, /* The logs of releases 0.7 to 0.11 set the setting backup_approval with it. */
 	PART_BACKUP_TOOL,     /* Registers the job that restores backups. `name` is a path, and `value` the source. */
 	PART_KIND_END,
 };

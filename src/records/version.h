@@ -202,7 +202,6 @@ enum {
 	FEATURE_ROTATION_TIMES = 12,    /* `meta` says when the last value was re-encrypted from each cluster secret. */
 	FEATURE_HOST_PATHS = 12,        /* The table host_path has the paths of nodes to which tasks have written. */
 	FEATURE_KEPT_REPLICAS = 12,     /* A member that leaves does not give up the replicas of its predecessors. */
-	FEATURE_JOB_PROGRAMS = 12,      /* Every server has the view job_program. */
 	FEATURE_ELECTION_GROUPS = 12,   /* A free election of a group goes to the node that leads the fewest. */
 	FEATURE_KAFKA_BRIDGE = 12,      /* Deletions fill unpublished_event, and `meta` has last_old_event. */
 	FEATURE_HELD_FAILURES = 12,     /* Retention leaves failed instances; see catalog/tables/held.h. */
@@ -212,11 +211,9 @@ enum {
 	FEATURE_VALUE_TYPES = 12,       /* The types of a value travel beside its JSON. */
 	FEATURE_PERSONAL_GROUPS = 12,   /* A personal job can be a group, which ends with its first task. */
 	FEATURE_BATCH_STARTS = 12,      /* A batch job can have `delay`, `task_ids` and the condition `each`. */
-	FEATURE_VIEW_ROLE = 12,         /* A token can have the role `view`. */
 	FEATURE_DEFAULT_ISOLATION = 12, /* A unit records its registrar, and there are `trusted` and `access`. */
 	FEATURE_NAMESPACES = 12,        /* Names can have the prefix of a namespace, and projects own their volumes. */
 	FEATURE_SCRIPTS = 12,           /* There are `script` and computed resources, and steps have safer defaults. */
-	FEATURE_ENDED_LOGINS = 12,      /* The table ended_login has the browsers that have logged out. */
 	FEATURE_SHARED_PATHS = 12,      /* The type Path exists, and host paths and URLs in a command prevent reuse. */
 	FEATURE_RELEASED_KEYS = 12,     /* A release of files keeps the keys of the calls. */
 	FEATURE_REUSED_WARNINGS = 12,   /* A result keeps the warnings of its step, and a hit repeats them. */
@@ -224,7 +221,6 @@ enum {
 	FEATURE_SINGLE_STARTS = 12, /* A personal task, and a lost one without retries, does not start twice. */
 	FEATURE_START_RULES = 12,   /* A declaration can have flow control, a failure handler and events. */
 	FEATURE_ROUTE_OPTIONS = 12, /* A route can have `auth`, limits and headers, and can strip its path. */
-	FEATURE_ERROR_INDEX = 12,   /* Every server has an index of the instances that have an error. */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

@@ -1,4 +1,4 @@
-/* A start is sent as one of four requests with the same body. The clients of release 0.10 send all four,
+/* A start is sent as one of four requests with the same body. The clients of release 0.11 send all four,
  * and a node reads `ask` and `redeliver` only from `start_extended`. */
 #ifndef CLUSTERD_WIRE_START_H
 #define CLUSTERD_WIRE_START_H

@@ -308,6 +308,9 @@ class Scopes(NodeTest):
             for command in (["sql", "SELECT id FROM pi_instance"], ["process", "list"], ["job", "list"]):
                 code, text = self.ctl(node, *command)
                 self.assertEqual((code, "permission denied" in text), (1, True), text)
+            # The clusterctl of release 0.10 sends this statement.
+            self.assertRegex(self.ctl(node, "sql", "SELECT 1 FROM sqlite_schema WHERE name = 'request'")[1],
+                             r"if clusterctl is older than release [0-9.]+, upgrade it")
         self.assert_payout_is_untouched()
 
     def worker(self, node: Node, token: str, *processes: Any) -> Worker:

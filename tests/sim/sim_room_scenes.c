@@ -251,8 +251,7 @@ bool scene_begin_next(struct sim *sim)
 	};
 	static const struct scene people = {people_begin, people_are_done}, quotas = {quotas_begin, quotas_are_done};
 	const struct scene *last = sim->options.seed % 10 == 2 ? &people : sim->options.seed % 5 == 3 ? &quotas : NULL;
-	bool has_people = room_is_alone(sim) && !sim_has_load(sim, LOAD_DEPLOYMENTS) && sim_planted == PLANT_NONE &&
-	                  machine_version(newest_machine(sim)) >= (last == &quotas ? FEATURE_POLICY : FEATURE_PEOPLE);
+	bool has_people = room_is_alone(sim) && !sim_has_load(sim, LOAD_DEPLOYMENTS) && sim_planted == PLANT_NONE;
 	const struct scene *const scenes[] = {&changes, &chosen[sim->options.seed % 5], &large,
 	                                      has_people ? last : NULL, NULL};
 	uint32_t next = stage.played == 0 && !room_is_alone(sim) ? 2 : stage.played;

@@ -1,6 +1,6 @@
 #!/bin/bash
 # `machine add` and `machine upgrade` against a real sshd, apt and systemd. The cluster "production" is made of the machines a, b
-# and c with release 0.10, and is then upgraded. The machine d becomes the cluster "staging". See tools/checks/systemd.sh.
+# and c with release 0.11, and is then upgraded. The machine d becomes the cluster "staging". See tools/checks/systemd.sh.
 #   machines.sh ROOT_DIRECTORY OLD_PACKAGE NEW_PACKAGE
 # shellcheck disable=SC2016 # commands for other shells
 set -u
@@ -143,26 +143,26 @@ check "its own context starts it" 0 "*stage is ready*" staging machine add admin
 on c systemctl stop clusterd
 check "upgrade is refused while a voter is down" 1 "*nothing was upgraded, because admin@c is down*machine forget" production machine upgrade --package /new.deb
 check "also if that machine is left out" 1 "*the voter c is down*" production machine upgrade root@a admin@b --package /new.deb
-check "nothing was upgraded" 0 "0.10.0 0.10.0 0.10.0" versions
+check "nothing was upgraded" 0 "0.11.0 0.11.0 0.11.0" versions
 on c systemctl start clusterd
 await has_voters 3
 for name in a b c; do
-	printf '[Service]\nExecStartPre=sh -c "test -e /repaired || clusterd --version | grep -F 0.10.0"\n' |
+	printf '[Service]\nExecStartPre=sh -c "test -e /repaired || clusterd --version | grep -F 0.11.0"\n' |
 		install -Dm 644 /dev/stdin "$work/$name/root/etc/systemd/system/clusterd.service.d/test.conf"
 done
 await production leader transfer a
 check "upgrade stops at a node that does not return" 1 "*taking a snapshot*did not become ready*" \
 	production machine upgrade --package /new.deb --timeout 20s
-check "the others were left alone" 0 "0.10.0 0.10.0 $new" versions
+check "the others were left alone" 0 "0.11.0 0.11.0 $new" versions
 snapshots=("$work"/?/root/var/backups/clusterd/before-"$new"-*.db)
 check "the snapshot has the data, and is of the old version" 0 $'blue\n11' \
 	sqlite3 -readonly "${snapshots[0]}" "SELECT value FROM kv; SELECT value FROM meta WHERE key = 'machine_version'"
 for name in a b c; do on $name touch /repaired; done
 await has_voters 3
 await production leader transfer a
-upgraded=$(for name in b c; do on $name clusterd --version | grep -qF 0.10.0 || echo admin@$name; done)
+upgraded=$(for name in b c; do on $name clusterd --version | grep -qF 0.11.0 || echo admin@$name; done)
 check "upgrade fails if it leaves members out" 1 "*these members do not: *a*" production machine upgrade "$upgraded" --package /new.deb
-check "it is repeated, and takes the leader last" 0 "*already runs $new*upgrading*"$'\n'"a: upgrading from 0.10.0 to $new"$'\ndone*' \
+check "it is repeated, and takes the leader last" 0 "*already runs $new*upgrading*"$'\n'"a: upgrading from 0.11.0 to $new"$'\ndone*' \
 	production machine upgrade --package /new.deb
 check "all have the new package" 0 "$new $new $new" versions
 has_new_machine_version() { production status -o json | grep -q '"machine_version":12'; }

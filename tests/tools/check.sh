@@ -84,6 +84,6 @@ same "the real plan has one valid row for each step" \
 	"$(sed -E '/^(#|$)/d; s/ +([1-9][a-z] +[0-9]+|weekly +[a-z].*)$//' "$plan" | sort)" "$(basename -s .sh "$root"/tools/checks/*.sh | sort)"
 same "its budgets fit into two hours" "$(awk '/^[a-z]/ && $2 != "weekly" { if ((lane[$2] += $3) > stage[$2 + 0]) stage[$2 + 0] = lane[$2] }
 	END { for (i in stage) total += stage[i]; print (total > 0 && total <= 120) }' "$plan")" 1
-same "the last release is found, and 0.10 is later than 0.9" \
-	"$(CLUSTERD_BUILD_0_10=/ CLUSTERD_BUILD_0_9=/usr "$root/tools/released-build" last)" /
+same "the last release is found, and 0.11 is later than 0.9" \
+	"$(CLUSTERD_BUILD_0_11=/ CLUSTERD_BUILD_0_9=/usr "$root/tools/released-build" last)" /
 finish

@@ -29,7 +29,6 @@ struct ingress_jobs {
 	const char *front;      /* the JSON object for caddy_write_front, which also has `program` */
 	const char *check_job;  /* the name of the job that reports problems */
 	bool has_issuer;
-	bool has_trust; /* The cluster knows the setting `trusted`. */
 };
 void ingress_write_jobs(const struct ingress_jobs *jobs, struct buffer *out);
 

@@ -15,8 +15,7 @@ static struct job_text *begin(const struct ingress_jobs *jobs, const char *name,
 	if (json_count(slice_of(jobs->nodes)) > 0)
 		job_text_set(job, "nodes", "%s", jobs->nodes);
 	job_text_set(job, "sandbox", "false");
-	if (jobs->has_trust)
-		job_text_set(job, "trusted", "true");
+	job_text_set(job, "trusted", "true");
 	return job;
 }
 

@@ -56,9 +56,9 @@
 	" WHERE v.created AND ?1 IN ('', v.job || '/' || v.name || '.' || v.task) ORDER BY v.job, v.task, v.name)"
 
 /* The host paths, in the same form. A path belongs to the node on which each task of an active job has last been placed, and
- * to those on which the table `stamps` has it. The stamp of a path that is not in that table is null. A job that has ended needs
+ * to those on which the table host_path has it. The stamp of a path that is not in that table is null. A job that has ended needs
  * no stop or command. */
-#define BACKUP_PATHS_SQL(stamps) \
+#define BACKUP_PATHS_SQL \
 	"WITH active AS MATERIALIZED (SELECT name, max(version) AS version FROM job WHERE finished_ms IS NULL GROUP BY name)," \
 	" mount AS MATERIALIZED (SELECT DISTINCT name, target AS path FROM active CROSS JOIN definition_reference" \
 	"  USING (name, version) WHERE kind = 'host_path' AND target NOT GLOB '/dev/*')," \
@@ -67,7 +67,7 @@
 	"  AND a.state <> 'stopped' GROUP BY j.name, a.task)," \
 	" place AS (SELECT m.name, m.path, n.name AS node, iif(l.state = 'running', l.id, NULL) AS allocation" \
 	"  FROM mount AS m JOIN latest AS l USING (name) JOIN node AS n ON n.id = l.node" \
-	"  UNION ALL SELECT job, path, node, NULL FROM " stamps " WHERE " HOST_PATH_COUNTS ")," \
+	"  UNION ALL SELECT job, path, node, NULL FROM host_path WHERE " HOST_PATH_COUNTS ")," \
 	" user AS (SELECT m.path, m.node, json_object('name', m.name, 'active', (m.name, m.path) IN mount," \
 	"  'allocation', max(m.allocation), 'method', json((SELECT e.value FROM job_setting AS s, json_each(s.value) AS e" \
 	"   WHERE s.name = m.name AND s.setting = 'backup' AND e.key = m.path AND s.version = coalesce(" \
@@ -76,7 +76,7 @@
 	"  AS user FROM place AS m GROUP BY m.path, m.node, m.name)" \
 	" SELECT json_group_array(json(path)) FROM (SELECT json_object('job', 'all-jobs', 'name', path, 'task', 0," \
 	"  'node', node, 'node_id', (SELECT max(id) FROM node WHERE name = user.node AND state = 'alive')," \
-	"  'stamp', (SELECT coalesce(max(iif(h.job = '', NULL, h.stamp)), max(h.stamp)) FROM " stamps " AS h" \
+	"  'stamp', (SELECT coalesce(max(iif(h.job = '', NULL, h.stamp)), max(h.stamp)) FROM host_path AS h" \
 	"   WHERE h.node = user.node AND h.path = user.path AND " HOST_PATH_COUNTS ")," \
 	"  'users', json_group_array(json(user))) AS path FROM user GROUP BY node, user.path ORDER BY node, user.path)"
 
@@ -114,7 +114,7 @@
 	X(STATEMENT_BACKUP_SECRETS, BACKUP_SECRETS_SQL) \
 	X(STATEMENT_HAS_VOLUMES, "SELECT 1 FROM volume WHERE created = ?1 LIMIT 1") \
 	X(STATEMENT_BACKUP_VOLUMES, BACKUP_VOLUMES_SQL) \
-	X(STATEMENT_BACKUP_PATHS, BACKUP_PATHS_SQL("host_path"))
+	X(STATEMENT_BACKUP_PATHS, BACKUP_PATHS_SQL)
 /* clang-format on */
 
 struct catalog;

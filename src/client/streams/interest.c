@@ -3,7 +3,6 @@
 
 #define PAUSE_MIN_MS 100
 #define PAUSE_MAX_MS 1000
-#define UPGRADE_MS 30000 /* A cluster that is too old for the request is asked again after this time. */
 
 static void answered(void *context, struct clusterd_reply *reply, const struct error *error)
 {
@@ -11,12 +10,7 @@ static void answered(void *context, struct clusterd_reply *reply, const struct e
 	struct link_base *base = &interest->client->base;
 	(void)reply;
 	interest->request = NULL;
-	if (error == NULL)
-		interest->pause = 0;
-	else if (error->code == ERR_VERSION)
-		interest->pause = UPGRADE_MS;
-	else
-		interest->pause = backoff_next(interest->pause, PAUSE_MIN_MS, PAUSE_MAX_MS);
+	interest->pause = error == NULL ? 0 : backoff_next(interest->pause, PAUSE_MIN_MS, PAUSE_MAX_MS);
 	timers_set(&base->timers, &interest->retry, base->now + interest->pause);
 }
 

@@ -58,7 +58,7 @@ void inventory_take_check(struct copy_inventory *inventory, struct member_facts 
 	long long store = json_get_number(response, "store");
 	const struct slice stamps = json_get(response, "stamps");
 	struct slice item = {0}, stamp = {0};
-	if (member->presence != MEMBER_LIVE || !member->can_check)
+	if (member->presence != MEMBER_LIVE)
 		return;
 	if (response.size == 0) {
 		member->presence = MEMBER_DOWN;

@@ -68,7 +68,6 @@ struct member_facts {
 	const char *name;
 	enum member_presence presence;
 	bool is_server, votes;
-	bool can_check; /* The member's release serves CheckCopies. */
 
 	bool has_log; /* The server keeps up with the leader's log. */
 	uint64_t entries_missing;

@@ -460,8 +460,7 @@ static void ask_leader(struct pull *pull)
 	struct images *images = pull->images;
 	pull->not_before = loop_now(images->loop) + ASK_EVERY_MS;
 	pull->questions--;
-	if (!images->options.ask(images->options.context, &pull->image))
-		images_answered(images, pull->image.pin, SLICE(""), NULL);
+	images->options.ask(images->options.context, &pull->image);
 }
 
 /* Moves one on in each turn, because that may change the list. */

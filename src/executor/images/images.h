@@ -25,8 +25,8 @@ struct images_options {
 	/* The cluster's memory of registries, on the leader. As node_image_known and node_image_remember. */
 	bool (*is_known)(void *context, struct slice name, struct slice digest, struct image_record *ret_record);
 	void (*remember)(void *context, struct slice name, const struct image_record *record);
-	/* Asks the leader about a pull. Returns whether images_answered can be expected, possibly from inside this call. */
-	bool (*ask)(void *context, const struct image_settings *image);
+	/* Asks the leader about a pull. The answer goes to images_answered, possibly from inside this call. */
+	void (*ask)(void *context, const struct image_settings *image);
 	void *context;
 };
 

@@ -1,8 +1,6 @@
 /* Turns the query parameters that select instances into the SQL of queries/instance_query.h. */
 #include "http/routes/instance_filter.h"
 
-#include "records/version.h"
-
 #include <assert.h>
 
 static const char *text_or_null(const struct exchange *exchange, const char *name)
@@ -32,9 +30,7 @@ bool filter_read(struct exchange *exchange, struct instance_filter *ret_filter)
 		.parent = (uint64_t)parameter_number(exchange, "parent"),
 		.forked_from = (uint64_t)parameter_number(exchange, "forked_from"),
 	};
-	const struct credential *credential = node_credential(exchange->http->node, exchange->identity);
-	bool is_scoped = credential != nullptr && token_role_is_scoped(credential->role);
-	if ((ret_filter->error != nullptr || ret_filter->error_group != nullptr) && !is_scoped)
+	if (ret_filter->error != nullptr || ret_filter->error_group != nullptr)
 		ret_filter->only = ONLY_WITH_ERROR;
 	if (instance_filter_check(ret_filter, NULL, &error) != 0) {
 		reply_error(exchange, error.code, error.text);

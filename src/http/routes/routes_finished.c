@@ -72,7 +72,6 @@ static void find_finished(struct exchange *exchange)
 		reply_invalid(exchange, "ids must have at most %d non-negative integers", IDS_MAX);
 	} else {
 		struct query query = query_begin("");
-		query.reads_types = true;
 		query_add_text(exchange, &query, sql, arena_string(&exchange->arena, ids));
 		query_send(exchange, &query, IDS_MAX, reply_items);
 	}

@@ -294,7 +294,6 @@ static void list_selected(struct exchange *exchange)
 	struct instance_filter *filter = exchange->state;
 	filter->before_id = (uint64_t)parameter_number(exchange, "after");
 	struct query query = filter_query(exchange, filter, instance_columns(exchange));
-	query.reads_types = true;
 	query_reply_list(exchange, &query, "");
 }
 
@@ -309,7 +308,6 @@ static void show_instance(struct exchange *exchange)
 {
 	struct query query = query_begin("SELECT ");
 	buffer_format(&query.sql, "%s FROM pi_instance", instance_columns(exchange));
-	query.reads_types = true;
 	query_filter(exchange, &query, "WHERE id = ?", "id");
 	query_reply_instance(exchange, &query, parameter_text(exchange, "id"));
 }

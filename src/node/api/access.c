@@ -211,8 +211,6 @@ bool access_check(const struct request *request)
 enum registrar request_registrar(const struct request *request)
 {
 	const Clusterd__Wire__Caller *caller = request->message->caller;
-	if (versions_current(request->node) < FEATURE_DEFAULT_ISOLATION)
-		return REGISTRAR_UNRECORDED;
 	return caller == NULL || (caller->role == TOKEN_ROLE_ADMIN && !caller->confined) ? REGISTRAR_ADMIN
 	                                                                                 : REGISTRAR_WRITER;
 }

@@ -119,7 +119,7 @@ int namespace_enter_offer(const struct credential *credential, Clusterd__Wire__O
 static bool has_part_of_backups(const Clusterd__Wire__Request *message)
 {
 	for (size_t i = 0; i < message->n_parts; i++) {
-		if (message->parts[i]->kind == PART_BACKUP_APPROVAL || message->parts[i]->kind == PART_BACKUP_TOOL)
+		if (message->parts[i]->kind == PART_BACKUP_TOOL)
 			return true;
 	}
 	return false;
@@ -198,14 +198,6 @@ bool namespace_check_request(const struct request *request)
 	else
 		return true;
 	return false;
-}
-
-bool request_needs_namespaces(const Clusterd__Wire__Request *message)
-{
-	if (message->namespace_name[0] == '\0' || strcmp(message->namespace_name, NAMESPACE_DEFAULT) == 0)
-		return false;
-	return message->caller == NULL || message->caller->role != TOKEN_ROLE_SUBMIT ||
-	       person_request_is_of_pipeline(message);
 }
 
 /* --- on the server that handles it --- */
@@ -297,10 +289,6 @@ bool namespace_admits(const struct request *request)
 	    (request_person(request) != NULL && !person_request_is_of_pipeline(message)))
 		return true;
 	struct admission admission = {request, request_prefix(request, prefix), message->namespace_name[0] != '\0'};
-	/* A client waits with STATUS for a new node, which does not have its final version yet. */
-	if (!node->agent && request_needs_namespaces(message) && message->body_case != BODY(STATUS) &&
-	    !request_supported(request, FEATURE_NAMESPACES, "a namespace"))
-		return false;
 	if (is_guarded && namespace_is_personal(admission.prefix)) {
 		request_refuse(request, ERR_DENIED, ONLY_ITS_USER, SLICE_ARGS(slice_of(message->namespace_name)));
 		return false;
@@ -328,12 +316,21 @@ bool namespace_sees_text(struct node *node, const char *namespace, struct slice 
 }
 
 /* A command that only ends something, or that is for the whole cluster, must not create the namespace. */
+/* A request about personal jobs is in no namespace, although its token has one. */
+static bool is_in_namespace(const Clusterd__Wire__Request *message)
+{
+	if (message->namespace_name[0] == '\0' || strcmp(message->namespace_name, NAMESPACE_DEFAULT) == 0)
+		return false;
+	return message->caller == NULL || message->caller->role != TOKEN_ROLE_SUBMIT ||
+	       person_request_is_of_pipeline(message);
+}
+
 void request_mark_command(const struct request *request, struct arena *arena, Log__Entry *command)
 {
 	const Clusterd__Wire__Request *message = request->message;
 	struct buffer person = BUFFER_EMPTY;
 	char prefix[NAME_PREFIX_SIZE];
-	if (!request_needs_namespaces(message) || command_kind(command) == COMMAND_OPEN_SESSION ||
+	if (!is_in_namespace(message) || command_kind(command) == COMMAND_OPEN_SESSION ||
 	    command_kind(command) == COMMAND_CLOSE_SESSION ||
 	    !(request_handler_of(message)->in_namespace || message->body_case == BODY(CREATE_TOKEN)))
 		return;

@@ -28,8 +28,6 @@ static inline bool request_is_confined(const struct request *request)
 bool request_sees_name(const struct request *request, struct slice name);
 /* Whether a caller that has chosen `namespace` sees this stored key. An error of the catalog fails the node. */
 bool namespace_sees_text(struct node *node, const char *namespace, struct slice text);
-/* Whether the request needs nodes that know namespaces. A request about personal jobs does not. */
-bool request_needs_namespaces(const Clusterd__Wire__Request *message);
 /* Sets the command's `prefix` and `person`, which then point into the arena. */
 void request_mark_command(const struct request *request, struct arena *arena, Log__Entry *command);
 

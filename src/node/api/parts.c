@@ -3,13 +3,13 @@
 
 #include "base/json.h"
 #include "base/utf8.h"
-#include "catalog/tables/backups.h"
 #include "node/api/access.h"
 #include "node/api/handlers.h"
 #include "node/cluster/cluster.h"
 #include "queries/projects.h"
 #include "records/part.h"
 #include "records/bytes.h"
+#include "workflow/steps/secret_use.h"
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
 #define PARTS_MAX 4096
@@ -23,10 +23,7 @@ static bool runs_job(const Clusterd__Wire__Request *message)
 
 static int check_role(const Clusterd__Wire__Caller *caller, enum part_kind kind, struct error *error)
 {
-	const char *what = kind == PART_SECRET            ? "put_secret"
-	                   : kind == PART_TOKEN           ? "create_token"
-	                   : kind == PART_BACKUP_APPROVAL ? "set_setting"
-	                                                  : NULL;
+	const char *what = kind == PART_SECRET ? "put_secret" : kind == PART_TOKEN ? "create_token" : NULL;
 	if (caller != NULL && caller->confined && kind == PART_TOKEN)
 		return error_set(
 			error, ERR_DENIED,
@@ -90,13 +87,19 @@ static bool is_valid(const struct request *request, const Clusterd__Wire__Part *
 	case PART_TOKEN:
 	case PART_BACKUP_TOOL:
 		return part->time == PART_NOW;
-	case PART_BACKUP_APPROVAL:
-		return strcmp(part->name, BACKUP_APPROVAL_SETTING) == 0 && utf8_is_text(value);
 	case PART_OPTIONS: /* Only a warning depends on it, so a small value_max must not refuse the command. */
 		return value.size <= UINT16_MAX;
 	default:
 		return part->kind < PART_KIND_END && value.size <= machine_settings(machine)->value_max;
 	}
+}
+
+/* Older clients approved the jobs of the backups and of the ingress. Only stored jobs still depend on an approval. */
+static bool is_approval(const Clusterd__Wire__Part *part)
+{
+	static const char prefix[] = INGRESS_SECRET_PREFIX INGRESS_APPROVAL;
+	return part->kind == PART_BACKUP_APPROVAL ||
+	       (part->kind == PART_SECRET && strncmp(part->name, prefix, strlen(prefix)) == 0);
 }
 
 /* Appends the value that the log gets. Returns false after refusing the request. */
@@ -128,8 +131,12 @@ bool parts_add(const struct request *request, struct arena *arena, Log__Entry *c
 		const Clusterd__Wire__Part *part = message->parts[i];
 		struct buffer value = BUFFER_EMPTY;
 		struct error error = {0};
-		if (check_role(message->caller, part->kind, &error) != 0 && part->if_permitted)
-			continue;
+		if (is_approval(part))
+			error_set(&error, ERR_UNSUPPORTED,
+			          "this clusterctl is older than release 0.11, and cannot make a job trusted; upgrade "
+			          "it");
+		else
+			check_role(message->caller, part->kind, &error);
 		waiting += part->time != PART_NOW;
 		if (error.code == 0 && (!is_valid(request, part) || waiting > WAITING_PARTS_MAX))
 			error_set(&error, ERR_INVALID,

@@ -83,7 +83,7 @@ bool person_request_is_of_pipeline(const Clusterd__Wire__Request *message)
 static int check_pipeline(const Clusterd__Wire__Request *message, struct error *error)
 {
 	if (!namespace_is_personal(slice_of(message->namespace_name)))
-		return deny(message, "workflows on a node of release 0.10", error);
+		return deny(message, "workflows outside its user's namespace", error);
 	if (message->body_case == BODY(WATCH) && message->watch->instance == 0 && !message->caller->shared_session)
 		return deny(message, "watching all instances", error);
 	if (scope_is_start(message) && message->start->priority > PERSON_PRIORITY_MAX)

@@ -3,7 +3,6 @@
  * unknown type of request to that leader, which refuses it. */
 #include "node/api/request.h"
 
-#include "node/api/namespaces.h"
 #include "wire/request_needs.h"
 
 /* --- on the leader --- */
@@ -34,9 +33,6 @@ static int check_member(const struct node *node, const Clusterd__Wire__Request *
 {
 	struct gossip_member member;
 	unsigned version = gossip_find(node->gossip, id, &member) ? versions_of_member(&member) : MACHINE_VERSION;
-	if (version < FEATURE_NAMESPACES && request_needs_namespaces(message))
-		return error_set(error, ERR_UNSUPPORTED,
-		                 "a namespace needs release 0.11 on every server; upgrade all servers first");
 	for (const struct request_need *need = NULL; (need = request_next_need(message, version, need)) != NULL;) {
 		if (request_need_is_misread(need, message))
 			return request_need_error(need, error);

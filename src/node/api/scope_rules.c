@@ -128,7 +128,10 @@ static int check_query(const struct credential *credential, const Clusterd__Wire
 {
 	if (instance_statement_is_known(body->sql, (const char *const *)body->parameters, body->n_parameters))
 		return 0;
-	return token_scope_deny(credential, "SQL and the commands that need it", error);
+	return token_scope_deny(credential,
+	                        "SQL and the commands that need it; if clusterctl is older than release " RELEASE_OLDEST
+	                        ", upgrade it",
+	                        error);
 }
 
 static int check_declaration(const struct credential *credential, struct slice prefix,

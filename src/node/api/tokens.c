@@ -445,13 +445,11 @@ void tokens_await_members(struct node *node, const struct waiter *waiter)
 
 /* --- tokens that expire while they are in use --------------------------------------------------------------------- */
 
-/* As for a certificate, the warning takes the last sixth of its life. A leader of release 0.10 sends no `created`. */
+/* As for a certificate, the warning takes the last sixth of its life. */
 static msec warning_begins(const struct token *token)
 {
 	msec expires = token->credential.expires;
-	return expires == 0 || token->created == 0
-	               ? MSEC_NEVER
-	               : expires - msec_earlier((expires - token->created) / 6, WARNING_MAX_MS);
+	return expires == 0 ? MSEC_NEVER : expires - msec_earlier((expires - token->created) / 6, WARNING_MAX_MS);
 }
 
 /* Only the node that a client talks to sees the use. The names that do not fit follow when others have been revoked. */
@@ -578,9 +576,7 @@ void request_create_token(const struct request *request)
 	} else if (body->identity.len != TOKEN_IDENTITY_SIZE || body->key.len != TOKEN_KEY_SIZE) {
 		request_refuse(request, ERR_INVALID, "a token needs an identity of %d bytes and a key of %d",
 		               TOKEN_IDENTITY_SIZE, TOKEN_KEY_SIZE);
-	} else if ((role != TOKEN_ROLE_VIEW || request_supported(request, FEATURE_VIEW_ROLE, "the role view")) &&
-	           (request->message->namespace_name[0] == '\0' ||
-	            request_supported(request, FEATURE_NAMESPACES, "a namespace"))) {
+	} else {
 		envelope_seal(node->secret, PURPOSE, slice_of(body->name), (uint64_t)node_time(node),
 		              to_slice(body->key), &envelope);
 		command.token->name = bytes_of(body->name);

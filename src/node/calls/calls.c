@@ -273,8 +273,7 @@ void node_calls_recorded(struct node *node, const Log__Entry *command)
 /* A step of a function or a task always gets this member, which tells it that its result may have types too. */
 static struct slice args_types_of(struct node *node, const struct call *call, struct buffer *types)
 {
-	if (call->process->duty != DUTY_CALL || !call->owner->workflow->declared ||
-	    machine_version(node->machine) < FEATURE_VALUE_TYPES)
+	if (call->process->duty != DUTY_CALL || !call->owner->workflow->declared)
 		return SLICE("");
 	types_read(node->machine, call->owner, VALUE_ARGS, call->ref, types); /* A failure recurs in the next write. */
 	return types->size != 0 ? buffer_slice(types) : SLICE("null");

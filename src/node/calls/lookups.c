@@ -208,7 +208,7 @@ static void check_files(struct node *node, const struct lookup *lookup, const st
 static void take_hit(struct node *node, struct lookup *lookup, const struct call *call)
 {
 	struct lookups *lookups = &node->calls->lookups;
-	if (machine_version(node->machine) >= FEATURE_RELEASED_KEYS && node->host->calls.replicate != NULL)
+	if (node->host->calls.replicate != NULL)
 		lookahead_list_deleted(node->machine, call->process, &lookup->row, text_slice(lookup->hit.value),
 		                       node_time(node), &lookup->deleted);
 	/* With `cache`, a result can also serve calls that the lookahead has not seen. */

@@ -17,17 +17,13 @@
 
 /* --- who has them --------------------------------------------------------------------------------------------------- */
 
-/* Writes [FILES, ATTACHMENTS, IS_NEW, REGISTRAR]. A member of release 0.10 would store a unit without its registrar. */
-static int read_unit(struct node *node, uint64_t asker, uint64_t unit, struct buffer *out)
+/* Writes [FILES, ATTACHMENTS, IS_NEW, REGISTRAR]. */
+static int read_unit(struct node *node, uint64_t unit, struct buffer *out)
 {
 	struct buffer files = BUFFER_EMPTY;
 	struct buffer attachments = BUFFER_EMPTY;
-	struct gossip_member member;
 	enum registrar registrar;
 	int code = catalog_unit_read(node->catalog, unit, &files, &attachments, &registrar);
-	if (code == 0 && registrar != REGISTRAR_UNRECORDED && gossip_find(node->gossip, asker, &member) &&
-	    versions_of_member(&member) < FEATURE_DEFAULT_ISOLATION)
-		code = ERR_NOT_FOUND;
 	if (code == 0) {
 		buffer_append_char(out, '[');
 		buffer_append_slice(out, buffer_slice(&files));
@@ -65,7 +61,7 @@ void supply_asked(struct node *node, uint64_t member, const Clusterd__Wire__Fetc
 	bool executable = false;
 	int code = fetch->hash[0] != '\0'
 	                   ? catalog_file_read(node->catalog, slice_of(fetch->hash), &executable, &content)
-	                   : read_unit(node, member, fetch->unit, &content);
+	                   : read_unit(node, fetch->unit, &content);
 	struct error error;
 	if (code == 0 && fetch->hash[0] != '\0' && fetch->offset == 0)
 		code = node_file(node, slice_of(fetch->hash), &content, &error); /* verifies it */

@@ -40,7 +40,6 @@ static void add_gossiped(const struct node *node, const struct gossip_member *me
 	facts->presence = gossip_is_live(member) ? MEMBER_LIVE : MEMBER_DOWN;
 	facts->is_server = cluster_is_server(member);
 	facts->votes = cluster_has_vote(node, member->id);
-	facts->can_check = versions_of_member(member) >= FEATURE_HOST_PATHS;
 	facts->has_files = says(member, KEY_HAS_FILES);
 	facts->is_joining = says(member, KEY_JOINING);
 	gossip_value(member, KEY_SECRETS, &facts->secret_ids);

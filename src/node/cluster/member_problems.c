@@ -10,8 +10,6 @@
 #include <stdio.h>
 
 #define KEY_FAULTS "faults" /* gossip: a sum of enum node_fault */
-/* For a moment after its start, an agent of release 0.10 with only-selected gossips this key and KEY_FULL. */
-#define KEY_AWAITS_UPGRADE "awaits-upgrade"
 #define STALLED_MS 10000
 
 void node_set_faults(struct node *node, unsigned faults)
@@ -97,7 +95,7 @@ static void look_at_node(const struct node *node, const struct node_use *use, wo
 	if (gossip_find(node->gossip, use->id, &member)) {
 		facts.address = slice_of(member.address);
 		facts.outbound = outbound_hides_tasks(node, &member);
-		facts.refuses = !cluster_has_room(&member) && cluster_number(&member, KEY_AWAITS_UPGRADE, 1) == 0;
+		facts.refuses = !cluster_has_room(&member);
 		facts.faults = (unsigned)cluster_number(&member, KEY_FAULTS, UINT32_MAX);
 		gossip_value(&member, KEY_FAULT_DISK, &facts.disk_fault);
 		gossip_value(&member, KEY_DISK_USER, &facts.disk_user);

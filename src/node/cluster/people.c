@@ -40,7 +40,6 @@ int people_check_nodes(const struct node *node, struct slice owner, bool is_conf
 
 uint32_t people_find_uid(const struct node *node, const char *user)
 {
-	bool may_ask = user[0] != '\0' && node->host->process.find_uid != NULL &&
-	               versions_current(node) >= FEATURE_POLICY;
+	bool may_ask = user[0] != '\0' && node->host->process.find_uid != NULL;
 	return may_ask ? node->host->process.find_uid(node->context, user) : 0;
 }

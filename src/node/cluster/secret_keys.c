@@ -46,6 +46,7 @@ static void print_member(struct json_writer *json, const char *name, const char 
 	json_begin_object(json, NULL);
 	json_write_string(json, "name", name);
 	json_write_string(json, "state", state);
+	json_write_bool(json, "upgraded", true); /* Without it, a clusterctl before 0.11 calls the node too old. */
 	json_write_slice(json, "uses", (struct slice){keys.data, first});
 	json_write_slice(json, "accepts", keys);
 	json_end_object(json);

@@ -125,8 +125,7 @@ static void seek_for_name(void *context, const struct definition *newest)
 int declared_paths_add_to_inventory(struct node *node, struct copy_inventory *inventory)
 {
 	struct search search = {.node = node, .inventory = inventory};
-	if (versions_current(node) >= FEATURE_HOST_PATHS)
-		registry_each_newest(machine_registry(node->machine), seek_for_name, &search);
+	registry_each_newest(machine_registry(node->machine), seek_for_name, &search);
 	name_map_finish(&search.seen);
 	return search.code;
 }

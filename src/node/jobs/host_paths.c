@@ -139,7 +139,7 @@ static bool is_news(const struct node *node, const struct catalog_host_path *row
 
 static bool has_due_reports(const struct node *node)
 {
-	return state_of(node->placing)->reports != NULL && versions_current(node) >= FEATURE_HOST_PATHS;
+	return state_of(node->placing)->reports != NULL;
 }
 
 static void propose_stamp(struct node *node, const struct catalog_host_path *row)

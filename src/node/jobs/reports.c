@@ -177,7 +177,7 @@ static void take_output(struct node *node, const struct allocation *allocation,
 		what->value = to_bytes(plain(node->placing, output.data, output.size,
 		                             job_is_step(job) ? STEP_MESSAGE_MAX : ALLOCATION_TEXT_MAX));
 		what->cause = outcome == TASK_OUTCOME_TIMEOUT ? CAUSE_TIMEOUT : CAUSE_ERROR;
-		what->final = report->final && versions_current(node) >= FEATURE_SETTLED_ENDS;
+		what->final = report->final;
 		return;
 	}
 	call = node_calls_look(node, job->call.of.instance, (uint32_t)job->call.of.ref);

@@ -134,7 +134,7 @@ void task_order_complete(struct node *node, const struct allocation *allocation,
 	Clusterd__Wire__TaskCall *packed = order->call;
 	if (packed->is_step)
 		describe_step(node, allocation, call, packed, arena);
-	if (machine_version(node->machine) >= FEATURE_SHARED_PATHS && allocation->job->args != NULL)
+	if (allocation->job->args != NULL)
 		add_path_checks(node, allocation, process, order, arena);
 	packed->instance = allocation->job->call.of.instance;
 	packed->ref = (uint32_t)allocation->job->call.of.ref;

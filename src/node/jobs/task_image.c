@@ -108,7 +108,7 @@ void task_image_pull(struct node *node, const Clusterd__Wire__ImagePull *pull)
 		node->host->images.pull(node->context, &image, to_slice(pull->secrets));
 }
 
-bool node_image_ask(struct node *node, const struct image_settings *image)
+void node_image_ask(struct node *node, const struct image_settings *image)
 {
 	Clusterd__Wire__TaskReports message = CLUSTERD__WIRE__TASK_REPORTS__INIT;
 	Clusterd__Wire__PullReport report = CLUSTERD__WIRE__PULL_REPORT__INIT;
@@ -116,7 +116,6 @@ bool node_image_ask(struct node *node, const struct image_settings *image)
 	report.asks = to_bytes(image->name);
 	message.pull = &report;
 	tasks_tell_leader(node, &message);
-	return true;
 }
 
 void node_image_report(struct node *node, struct slice pin, enum image_state state, const char *text)

@@ -49,8 +49,7 @@ void task_order_add_personal(struct node *node, const struct allocation *allocat
 	personal->input_name = keep(&job.input_name, arena);
 	personal->envelope = keep(&job.envelope, arena);
 	personal->partition = to_bytes(settings->partition);
-	personal->declines = versions_current(node) >= FEATURE_SINGLE_STARTS && !settings->by_writer &&
-	                     !settings->attached;
+	personal->declines = !settings->by_writer && !settings->attached;
 	personal->confined = allocation->definition->job->is_confined;
 	personal->by_writer = allocation->definition->job->by_writer;
 	if (job_is_personal_group(allocation->job))

@@ -114,7 +114,7 @@ read_everything() { # RECIPE
 	rm -r results
 }
 
-# upgrade.md, "From release 0.10"
+# upgrade.md, "From release 0.11"
 restart_each() { for name in a b c; do stop_member $name && resume $name; done; }
 
 # maintenance.md, "Replace a server that lost its disk", and reference/recovery.md, "One damaged server"

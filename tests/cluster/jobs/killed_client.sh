@@ -24,7 +24,7 @@ state() {
 	value_of a "SELECT name AS n FROM job WHERE finished_ms IS NULL AND parent IS NULL
 		UNION ALL SELECT key || '=' || ltrim(CAST(value AS TEXT), '0123456789') FROM kv WHERE key NOT GLOB '*/anonymous/*'
 		UNION ALL SELECT 'token ' || name FROM token
-		UNION ALL SELECT 'secret ' || name FROM secret WHERE name NOT GLOB '*:approved:*' ORDER BY 1"
+		UNION ALL SELECT 'secret ' || name FROM secret ORDER BY 1"
 	$details
 }
 run_until() { # NUMBER ARGUMENT...
@@ -120,7 +120,6 @@ check_ingress() {
 backup_details() {
 	source_has cluster_backup 5h
 	value_of a "SELECT instr(source, '5h') > 0 AS n FROM process WHERE name = 'cluster_backup_tool' ORDER BY version DESC LIMIT 1"
-	value_of a "SELECT value FROM setting WHERE name = 'backup_approval'"
 }
 repository=(--repository "$work/repository" --password-secret pw)
 configure() { must backup configure --later "${repository[@]}"; }

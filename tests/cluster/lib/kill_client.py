@@ -20,8 +20,7 @@ def body_of(message: bytes) -> bytes:
     """Drops the numbers before the body, such as the timeout, which differ between two equal requests."""
     while message[0] in (8, 16, 24, 32, 40):
         message = message[1:].lstrip(bytes(range(128, 256)))[1:]
-    # Each `ingress enable` adds secrets that the next one reads, so these reads count once, or a test would never end.
-    return b"approval" if b"approved:" in message and b"ingress.flow" not in message else message
+    return message
 
 
 def relay(listener: socket.socket, target: str, number: int, client: "subprocess.Popen[bytes]") -> str:

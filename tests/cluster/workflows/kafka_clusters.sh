@@ -43,31 +43,23 @@ prepare() {
 	of "$1" process register "$work/twice.flow" >/dev/null || fail "the definitions are refused"
 }
 
-# An upgrade. Release 0.10 named a call without its cluster.
+# Release 0.10 named a call without its cluster. The catalog gets the mark that an upgrade from that release leaves.
 
-CLUSTERD_TEST_MACHINE_VERSION=11 start first
+start first
 prepare first
 of first workflow start Twice 7 --key old >/dev/null
 load first
 until_true "the id of a call names its cluster" assigned_by first 7
 old=$(call_for 7)
-if query_is first "SELECT value FROM meta WHERE key = 'machine_version'" 11; then
-	of first workflow start Twice 6 --key mixed >/dev/null
-	until_true "another call is published" assigned_by first 6
-	call=$(call_for 6)
-	answer "${call%.*}" 12
-	same "an id of release 0.10 counts during the upgrade" "$(of first workflow wait mixed)" 12
-	of first extension unload kafka
-	stop_member first
-	answer "${old%.*}" 14
-	restart first
-	of first status --wait >/dev/null || fail "the node does not get ready again"
-	until_true "the cluster is upgraded" query_is first "SELECT value > 11 FROM meta WHERE key = 'machine_version'" 1
-	load first
-	same "and afterwards, for a call that was in flight" "$(of first workflow wait old)" 14
-else
-	echo "skipped: this build cannot hold a cluster at an older version"
-fi
+of first extension unload kafka
+stop_member first
+sqlite3 "$work/first/catalog.db" "INSERT OR REPLACE INTO meta SELECT 'last_old_event', max(seq) FROM pi_history" ||
+	fail "the catalog cannot be changed"
+answer "${old%.*}" 14
+restart first
+of first status --wait >/dev/null || fail "the node does not get ready again"
+load first
+same "an id of release 0.10 counts for a call that was in flight at the upgrade" "$(of first workflow wait old)" 14
 of first workflow start Twice 8 --key new >/dev/null
 until_true "a later call is published" assigned_by first 8
 call=$(call_for 8)

@@ -60,7 +60,7 @@ static void only_the_newest_generated_keys_are_kept(void **state)
 	assert_keys(fixture, "cd");
 }
 
-/* `insert` stands for a cluster with a server of release 0.10 if it keeps three. */
+/* `insert` stands for the stored log entries of release 0.10 if it keeps three. */
 static void an_older_cluster_counts_all_keys(void **state)
 {
 	for (const char *key = "abcd"; *key != '\0'; key++)

@@ -5,6 +5,7 @@
 #include <cmocka.h>
 
 #include "client/streams/greeting.h"
+#include "wire/message.h"
 
 #include <stdio.h>
 
@@ -114,12 +115,41 @@ static void epochs_of_another_run_are_no_place_to_begin(void **state)
 	assert_true(a.from == 0);
 }
 
+/* The library of release 0.11 sends zeros, and earlier ones send random bytes. */
+static void an_older_library_is_told_to_upgrade(void **state)
+{
+	(void)state;
+	for (uint8_t last = 0; last < 2; last++) {
+		uint8_t nonce[32] = {[31] = last};
+		Clusterd__Stream__Hello hello = CLUSTERD__STREAM__HELLO__INIT;
+		struct buffer body = BUFFER_EMPTY, in = BUFFER_EMPTY, out = BUFFER_EMPTY;
+		struct greeting greeting;
+		char head[STREAM_HEADER_SIZE];
+		hello.magic = STREAM_MAGIC;
+		hello.version_low = hello.version_high = STREAM_VERSION;
+		hello.topic = (char[]){"t"};
+		hello.kind = host.kind;
+		hello.nonce = (ProtobufCBinaryData){sizeof nonce, nonce};
+		message_append(&body, &hello.base);
+		stream_frame_head(head, STREAM_HELLO, 0, buffer_slice(&body));
+		buffer_append(&in, head, sizeof head);
+		buffer_append_slice(&in, buffer_slice(&body));
+		greeting_begin(&greeting, &host, &out);
+		assert_int_equal(give(&greeting, &in, 100, &out), last == 0 ? 0 : ERR_VERSION);
+		assert_int_equal(memmem(out.data, out.size, "upgrade clusterctl", 18) != nullptr, last != 0);
+		buffer_finish(&body);
+		buffer_finish(&in);
+		buffer_finish(&out);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup(two_come_together_in_pieces_of_any_size, set_up),
 		cmocka_unit_test_setup(who_wants_something_else_hears_so, set_up),
 		cmocka_unit_test_setup(epochs_of_another_run_are_no_place_to_begin, set_up),
+		cmocka_unit_test_setup(an_older_library_is_told_to_upgrade, set_up),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

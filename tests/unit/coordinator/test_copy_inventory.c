@@ -25,7 +25,7 @@ static struct member_facts *member(uint64_t id)
 static struct member_facts *add(uint64_t id, const char *name)
 {
 	struct member_facts *added = inventory_add_member(&inventory, id, slice_of(name));
-	added->can_check = added->is_server = added->votes = added->has_log = added->has_files = true;
+	added->is_server = added->votes = added->has_log = added->has_files = true;
 	return added;
 }
 
@@ -225,9 +225,6 @@ static void the_responses_of_the_members_replace_what_they_said_earlier(void **s
 	assert_string_equal(checked(NULL, NULL, NULL), "3/3 3/3 3/3 keep");
 	assert_string_equal(checked(NULL, lacks_files, lacks_files), "3/3 1/3 3/3 keep 1");
 	assert_string_equal(checked(NULL, "{" HAS_FILES ",\"store\":6,\"unshared\":true}", NULL), "3/3 3/3 3/3 keep 2");
-	member(C)->can_check = false; /* A node of the previous release refuses the question. */
-	assert_string_equal(checked(NULL, NULL, ""), "3/3 3/3 3/3 keep");
-	member(C)->can_check = true;
 	assert_string_equal(checked(NULL, NULL, ""), "2/3 2/3 2/3 keep 1 2 3");
 }
 

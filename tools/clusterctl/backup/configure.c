@@ -99,18 +99,11 @@ static void write_text(struct buffer *out, const char *before, const char *text,
 	buffer_append_string(out, behind);
 }
 
-/* A cluster lacks the setting `trusted` until its upgrade from release 0.10 is complete. */
-static bool has_trust(struct backup *backup)
-{
-	return cluster_has_feature(context_of(backup), FEATURE_DEFAULT_ISOLATION) > 0;
-}
-
 /* `node` is the default for --node. The task needs the node's socket, so it must be trusted. */
 static void begin_job(struct backup *backup, struct buffer *out, const char *name, const char *node)
 {
 	const struct arguments *arguments = arguments_of(backup);
-	buffer_format(out, "job %s {\n  sandbox = false\n%s  retries = 0\n  env = {", name,
-	              has_trust(backup) ? "  trusted = true\n" : "");
+	buffer_format(out, "job %s {\n  sandbox = false\n  trusted = true\n  retries = 0\n  env = {", name);
 	write_entry(out, SLICE(BACKUP_LIMIT_VARIABLE), flag_or(arguments, "--time-limit", "12h"));
 	if (flag_given(arguments, "--verify-every"))
 		write_entry(out, SLICE(BACKUP_EVERY_VARIABLE), flag_value(arguments, "--verify-every"));
@@ -220,40 +213,23 @@ static int create_keys(struct backup *backup)
 	return code;
 }
 
-/* Without `trusted`, a strict node needs an approval, which only `admin` can give. */
-static void approve(struct backup *backup, const char *digests, enum part_time time)
-{
-	if (!has_trust(backup))
-		parts_append(context_of(backup), PART_BACKUP_APPROVAL, time, BACKUP_APPROVAL_SETTING, slice_of(digests))
-			->if_permitted = true;
-}
-
-static int switch_jobs(struct backup *backup, const struct buffer *tool, const struct buffer *schedule,
-                       const char *digests)
+static int switch_jobs(struct backup *backup, const struct buffer *tool, const struct buffer *schedule)
 {
 	struct context *context = context_of(backup);
 	int code = create_keys(backup);
 	parts_append(context, PART_BACKUP_TOOL, PART_NOW, "backup.flow", buffer_slice(tool));
-	approve(backup, digests, PART_NOW);
 	return code == EXIT_DONE ? submit(backup, schedule, REGISTRATION_RUN) : code;
 }
 
-/* Runs BACKUP_SETUP_JOB with the options. The `digests` are approved for that time, in addition to `before`. */
-static int run_setup(struct backup *backup, const char *node, const char *const *action, const char *before,
-                     const char *digests)
+/* Runs BACKUP_SETUP_JOB with the options. */
+static int run_setup(struct backup *backup, const char *node, const char *const *action)
 {
 	struct buffer setup = BUFFER_EMPTY;
 	uint32_t version = 0;
 	write_tool(backup, &setup, BACKUP_SETUP_JOB, node);
 	int code = register_setup(backup, &setup, &version);
-	if (code == EXIT_DONE) {
-		approve(backup,
-		        backup_format(backup, "%s %s %s", before, digests,
-		                      backup_approval_of(backup, buffer_slice(&setup))),
-		        PART_NOW);
-		approve(backup, before, PART_OTHERWISE);
+	if (code == EXIT_DONE)
 		code = backup_dispatch(backup, BACKUP_SETUP_JOB, version, action);
-	}
 	buffer_finish(&setup);
 	return code;
 }
@@ -280,26 +256,21 @@ static int install_jobs(struct backup *backup, const char *node)
 {
 	struct buffer tool = BUFFER_EMPTY;
 	struct buffer schedule = BUFFER_EMPTY;
-	const char *before;
 	write_tool(backup, &tool, BACKUP_TOOL_JOB, node);
 	write_schedule(backup, &schedule, node);
-	const char *after = backup_format(backup, "%s %s", backup_approval_of(backup, buffer_slice(&schedule)),
-	                                  backup_approval_of(backup, buffer_slice(&tool)));
-	int code = backup_query(backup, SETTING_VALUE, BACKUP_APPROVAL_SETTING, &before);
-	if (code == EXIT_DONE)
-		code = submit(backup, &schedule, REGISTRATION_CHECK);
+	int code = submit(backup, &schedule, REGISTRATION_CHECK);
 	const char *repository = "";
 	if (code == EXIT_DONE)
 		code = read_repository_in_force(backup, &repository);
 	bool is_same = strcmp(repository, flag_or(arguments_of(backup), "--repository", "")) == 0;
 	const char *const *action = is_same && !flag_given(arguments_of(backup), "--force") ? WORDS("open", "known")
 	                                                                                    : WORDS("open");
-	if (code == EXIT_DONE && (code = run_setup(backup, node, action, before, after)) != EXIT_DONE)
+	if (code == EXIT_DONE && (code = run_setup(backup, node, action)) != EXIT_DONE)
 		fprintf(stderr, "The configuration is unchanged.\n");
 	if (code == EXIT_DONE && !is_same && repository[0] != '\0')
 		code = backup_put(backup, BACKUP_KEY_EARLIER_REPOSITORY, "1");
 	if (code == EXIT_DONE)
-		code = switch_jobs(backup, &tool, &schedule, after);
+		code = switch_jobs(backup, &tool, &schedule);
 	buffer_finish(&schedule);
 	buffer_finish(&tool);
 	return code;
@@ -370,19 +341,9 @@ int run_backup_configure(struct context *context, const struct arguments *argume
 
 static int try_password(struct backup *backup)
 {
-	struct context *context = context_of(backup);
-	const char *before;
 	int code = check_names(backup);
-	if (code == EXIT_DONE)
-		code = backup_query(backup, SETTING_VALUE, BACKUP_APPROVAL_SETTING, &before);
-	parts_begin(context);
-	if (code == EXIT_DONE && (code = run_setup(backup, NULL, WORDS("try-password"), before, "")) == EXIT_DONE &&
-	    !has_trust(backup))
-		try_ask(context,
-		        REQUEST(set_setting, SetSetting, .name = unconst(BACKUP_APPROVAL_SETTING),
-		                .value = unconst(before)),
-		        NULL);
-	return code;
+	parts_begin(context_of(backup));
+	return code == EXIT_DONE ? run_setup(backup, NULL, WORDS("try-password")) : code;
 }
 
 int backup_try_password(struct context *context, const char *secret)

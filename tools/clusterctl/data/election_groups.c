@@ -2,12 +2,10 @@
  * (coordinator/state/keys/elections.c), so evening out only has to ask one leader after another to step down. */
 #include "ask.h"
 #include "markers.h"
-#include "workflows/registration.h"
 
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "queries/cluster.h"
-#include "records/version.h"
 
 #include <inttypes.h>
 
@@ -36,12 +34,6 @@ int run_election_group(struct context *context, const struct arguments *argument
 		return code;
 	if (flag_given(arguments, "--remove"))
 		return ask(context, REQUEST(delete_key, DeleteKey, .key = key), NULL);
-	code = cluster_has_feature(context, FEATURE_ELECTION_GROUPS);
-	if (code < 0)
-		return report(context);
-	if (code == 0)
-		return FAIL_WITH(EXIT_FAILED,
-		                 "groups of elections need release 0.11 on every server; finish the upgrade first");
 	return ask(context, REQUEST(put, Put, .key = key), NULL);
 }
 

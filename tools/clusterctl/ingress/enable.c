@@ -11,10 +11,8 @@
 #include "coordinator/problems/rules.h"
 #include "workflow/steps/secret_use.h"
 #include "queries/ingress.h"
-#include "lang/parser.h"
 #include "os/file.h"
 #include "queries/jobs.h"
-#include "queries/workflows.h"
 #include "workflows/registration.h"
 
 #include <arpa/inet.h>
@@ -248,30 +246,6 @@ static int stop_job(struct context *context, const char *name, const char *type)
 	return code;
 }
 
-/* This is for a cluster whose upgrade from release 0.10 is not complete, and which therefore lacks `trusted`.
- * It approves exactly the versions that it has registered. If another one is run in their place, strict nodes refuse it.
- * The registry keeps an existing version whose fingerprint is equal, and that could be forged, so the text is compared. */
-static int approve(struct enabling *enabling, struct slice text, struct slice registered)
-{
-	struct ingress_node *node = enabling->node;
-	struct arena *arena = &enabling->context->arena;
-	struct source source = {.text = text};
-	struct diagnostics diagnostics = {0};
-	struct syntax syntax = {0};
-	int code = parser_parse(&source, 1, &syntax, &diagnostics, node->error);
-	for (uint32_t i = 0; code == 0 && i < syntax.files[0].declaration_count; i++) {
-		code = ingress_ask(node,
-		                   SQL(REGISTERED_WITH_SOURCE, arena_string(arena, json_get(registered, "processes")),
-		                       arena_string(arena, span_text(syntax.files[0].declarations[i].span))));
-		if (code == 0 && json_count(node->response) != 0)
-			code = store(enabling, INGRESS_APPROVAL, json_keep(arena, ingress_cell(node, 0)),
-			             SLICE("approved"));
-	}
-	syntax_finish(&syntax);
-	diagnostics_finish(&diagnostics);
-	return code;
-}
-
 /* register_text reads the files of a job from a directory. */
 static int register_jobs(struct enabling *enabling)
 {
@@ -281,7 +255,6 @@ static int register_jobs(struct enabling *enabling)
 	struct buffer answer = BUFFER_EMPTY;
 	struct json_writer json = {.out = &front};
 	char own_path[PATH_MAX];
-	bool has_trust = cluster_has_feature(context, FEATURE_DEFAULT_ISOLATION) > 0;
 	json_begin_object(&json, NULL);
 	json_write_string(&json, "program", enabling->program);
 	json_write_uint(&json, "http_port", enabling->http_port);
@@ -292,16 +265,11 @@ static int register_jobs(struct enabling *enabling)
 	ingress_write_jobs(
 		&(struct ingress_jobs){realpath("/proc/self/exe", own_path) != NULL ? own_path : "clusterctl",
 	                               buffer_string(&enabling->nodes), buffer_string(&front), CERTIFICATES_JOB,
-	                               enabling->email != NULL, has_trust},
+	                               enabling->email != NULL},
 		&text);
 	char *path = mem_format("%s/ingress.flow", enabling->temporary);
 	int code = ingress_write_file(enabling->temporary, "/" INGRESS_TEMPLATE, SLICE(INGRESS_TEMPLATE_TEXT),
 	                              &context->error);
-	if (code == 0 && !has_trust)
-		code = register_text(context, path, buffer_slice(&text), REGISTRATION_ONLY, &answer);
-	if (code == 0 && !has_trust)
-		code = approve(enabling, buffer_slice(&text), buffer_slice(&answer));
-	buffer_clear(&answer);
 	if (code == 0)
 		code = register_text(context, path, buffer_slice(&text), REGISTRATION_RUN, &answer);
 	if (code == 0)

@@ -10,8 +10,6 @@
 #include "queries/jobs.h"
 #include "queries/volumes.h"
 #include "queries/cluster.h"
-#include "records/version.h"
-#include "workflows/registration.h"
 
 #include <string.h>
 
@@ -86,9 +84,7 @@ static int await_replacements(struct drain *drain)
 	struct slice row;
 	const char *first = DECIMAL(drain->first_allocation);
 	char progress[sizeof drain->shown];
-	bool has_paths = cluster_has_feature(drain->context, FEATURE_HOST_PATHS) > 0;
-	int code = ask_row(drain->context,
-	                   SQL(has_paths ? DRAINED_BOUND_WITH_PATHS : DRAINED_BOUND, drain->node, first), &row);
+	int code = ask_row(drain->context, SQL(DRAINED_BOUND, drain->node, first), &row);
 	long long bound = cell_number(row, 0);
 	if (bound > 0)
 		fprintf(stderr, "%s: tasks that stay stopped because their volumes are on this node: %lld\n",

@@ -5,8 +5,8 @@
 #include "job_query.h"
 
 #include "queries/health.h"
-#include "records/version.h"
 #include "queries/people.h"
+#include "sandbox/words.h"
 
 #include <unistd.h>
 
@@ -30,37 +30,20 @@ bool check_job_filters(const struct arguments *arguments)
 	       check_text(flag_or(arguments, "--owner", ""), "the owner");
 }
 
-static int with_jobs(struct context *context, bool is_whole, const char *sql, struct buffer *out)
+const char *with_listed_jobs(struct context *context, const char *sql)
 {
-	struct caller caller;
-	int code = find_caller(context, &caller);
-	buffer_format(out, "%s%s%s", WITH_LISTED_JOBS, is_whole || caller.person == NULL ? SHOWN_JOBS : PUBLIC_JOBS,
-	              sql);
-	return code;
-}
-
-int with_listed_jobs(struct context *context, const char *sql, struct buffer *out)
-{
-	return with_jobs(context, false, sql, out);
-}
-
-int with_whole_jobs(struct context *context, const char *sql, struct buffer *out)
-{
-	return with_jobs(context, true, sql, out);
+	return text_format(&context->arena, "%s%s%s", WITH_LISTED_JOBS, SHOWN_JOBS, sql);
 }
 
 /* A table without the health does not show a pause, and neither does the health of a job that also has a problem. Scripts
  * read the table, so this goes to a terminal only. */
 static void tell_of_hidden_pauses(struct context *context, const char *const *filters, bool shows_health)
 {
-	struct buffer sql = BUFFER_EMPTY;
 	struct slice row = {0};
-	if (with_listed_jobs(context, PAUSED_JOBS, &sql) == EXIT_DONE)
-		try_row(context,
-		        SQL(buffer_string(&sql), filters[0], filters[1], filters[2], filters[3], filters[4],
-		            shows_health ? "paused" : ""),
-		        &row);
-	buffer_finish(&sql);
+	try_row(context,
+	        SQL(with_listed_jobs(context, PAUSED_JOBS), filters[0], filters[1], filters[2], filters[3], filters[4],
+	            shows_health ? "paused" : ""),
+	        &row);
 	bool one = cell_number(row, 0) == 1;
 	fflush(stdout);
 	if (cell_number(row, 0) > 0)
@@ -75,7 +58,6 @@ int run_job_list(struct context *context, const struct arguments *arguments)
 	                            ""};
 	bool is_table = context->form == OUTPUT_TABLE;
 	bool on_terminal = is_table && isatty(STDOUT_FILENO);
-	struct buffer sql = BUFFER_EMPTY;
 	if (!check_job_filters(arguments))
 		return EXIT_USAGE;
 	parameters[4] = flag_or(arguments, "--owner", "");
@@ -84,14 +66,11 @@ int run_job_list(struct context *context, const struct arguments *arguments)
 		return code;
 	bool folds = on_terminal && !flag_given(arguments, "--all");
 	bool adds_health = on_terminal || flag_given(arguments, "--state"); /* scripts count columns */
-	code = with_listed_jobs(context,
-	                        folds         ? JOBS_FOR_PEOPLE
-	                        : !is_table   ? JOBS_AS_JSON
-	                        : adds_health ? JOBS_AS_TABLE(", health")
-	                                      : JOBS_AS_TABLE(""),
-	                        &sql);
-	code = code != EXIT_DONE ? code : print_query(context, buffer_string(&sql), parameters, 5);
-	buffer_finish(&sql);
+	const char *sql = folds         ? JOBS_FOR_PEOPLE
+	                  : !is_table   ? JOBS_AS_JSON
+	                  : adds_health ? JOBS_AS_TABLE(", health")
+	                                : JOBS_AS_TABLE("");
+	code = print_query(context, with_listed_jobs(context, sql), parameters, 5);
 	if (code == EXIT_DONE && is_table && isatty(STDERR_FILENO))
 		tell_of_hidden_pauses(context, parameters, adds_health);
 	return code;

@@ -34,10 +34,8 @@ int find_job_user(struct context *context, const struct job_ref *job, const char
 
 /* Checks --name, --type, --state and --owner. Returns false after printing the error. */
 bool check_job_filters(const struct arguments *arguments);
-/* Appends the definitions of `listed_job` and `shown_job` for this cluster, and then `sql`. Returns an exit code. A
- * personal token gets only the public columns, unless it uses the second function for one of its own jobs. */
-int with_listed_jobs(struct context *context, const char *sql, struct buffer *out);
-int with_whole_jobs(struct context *context, const char *sql, struct buffer *out);
+/* Returns `sql` after the definitions of `listed_job` and `shown_job`, in the context's arena. */
+const char *with_listed_jobs(struct context *context, const char *sql);
 /* job.c: prints a titled table, unless it is empty. The query has one parameter. Returns an exit code. */
 int print_part(struct context *context, const char *title, const char *sql, const char *const *parameters);
 #define OBSTACLE_MS 2000 /* of waiting, before a command asks why */

@@ -108,14 +108,11 @@ static void print_described(struct slice row)
 	buffer_finish(&text);
 }
 
-/* The columns of JOB_VERDICT, which are null if the job or its server has no verdict. */
+/* The columns of JOB_VERDICT, which are null if the job has no verdict. */
 static struct slice read_verdict(struct context *context, const struct job_ref *job)
 {
-	struct buffer sql = BUFFER_EMPTY;
 	struct slice row = {0};
-	if (with_listed_jobs(context, JOB_VERDICT, &sql) == 0)
-		try_row(context, SQL(buffer_string(&sql), job->text), &row);
-	buffer_finish(&sql);
+	try_row(context, SQL(with_listed_jobs(context, JOB_VERDICT), job->text), &row);
 	return row;
 }
 

@@ -5,11 +5,10 @@
 #include "files.h"
 #include "job_query.h"
 #include "safe_streams.h"
-#include "workflows/registration.h"
 
 #include "queries/people.h"
 #include "queries/personal_tasks.h"
-#include "records/version.h"
+#include "sandbox/words.h"
 
 #include <string.h>
 
@@ -90,25 +89,17 @@ static int print_personal_job(struct context *context, const struct job_ref *job
 
 static int print_job_record(struct context *context, const struct job_ref *job, bool sees_all, bool with_program)
 {
-	struct buffer sql = BUFFER_EMPTY;
 	bool is_table = context->form == OUTPUT_TABLE;
-	int code;
-	if (with_program)
-		buffer_append_string(&sql, "SELECT r.*, p.program, p.arguments, p.parameters, p.workers FROM (");
+	const char *sql = is_table ? JOB_RECORD("NULL", "") : JOB_RECORD("NULL", ", " VERDICT_OF_LISTED_JOB);
 	if (sees_all)
-		code = with_whole_jobs(context,
-		                       is_table ? JOB_RECORD(EXIT_OF_JOB, "")
-		                                : JOB_RECORD(EXIT_OF_JOB, ", " VERDICT_OF_LISTED_JOB),
-		                       &sql);
-	else
-		code = with_listed_jobs(
-			context, is_table ? JOB_RECORD("NULL", "") : JOB_RECORD("NULL", ", " VERDICT_OF_LISTED_JOB),
-			&sql);
+		sql = is_table ? JOB_RECORD(EXIT_OF_JOB, "") : JOB_RECORD(EXIT_OF_JOB, ", " VERDICT_OF_LISTED_JOB);
+	sql = with_listed_jobs(context, sql);
 	if (with_program)
-		buffer_append_string(&sql, ") AS r JOIN job_program AS p ON p.job = r.id");
-	code = code != 0 ? code : print_record(context, "job", job->text, buffer_string(&sql));
-	buffer_finish(&sql);
-	return code;
+		sql = text_format(&context->arena,
+		                  "SELECT r.*, p.program, p.arguments, p.parameters, p.workers FROM (%s) AS r"
+		                  " JOIN job_program AS p ON p.job = r.id",
+		                  sql);
+	return print_record(context, "job", job->text, sql);
 }
 
 int run_job_status(struct context *context, const struct arguments *arguments)
@@ -121,10 +112,7 @@ int run_job_status(struct context *context, const struct arguments *arguments)
 	    (code = find_job_user(context, &job, &user)) != 0)
 		return code;
 	bool sees_all = caller.person == NULL || (user != NULL && strcmp(user, caller.person) == 0);
-	int with_program = caller.person == NULL ? cluster_has_feature(context, FEATURE_JOB_PROGRAMS) : 0;
-	if (with_program < 0)
-		return report(context);
-	code = print_job_record(context, &job, sees_all, with_program == 1);
+	code = print_job_record(context, &job, sees_all, caller.person == NULL);
 	if (code != EXIT_DONE || context->form != OUTPUT_TABLE)
 		return code;
 	safe_streams_begin_report();

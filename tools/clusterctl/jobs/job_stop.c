@@ -127,7 +127,6 @@ static int choose_owner(struct context *context, const struct arguments *argumen
 
 static int find_matches(struct context *context, const struct arguments *arguments, struct matches *matches)
 {
-	struct buffer sql = BUFFER_EMPTY;
 	struct output_table table = {0};
 	char after[24] = "0";
 	const char *parameters[] = {flag_or(arguments, "--name", ""),
@@ -139,10 +138,10 @@ static int find_matches(struct context *context, const struct arguments *argumen
 	                            "",
 	                            DECIMAL(PAGE_SIZE)};
 	int code = choose_owner(context, arguments, &parameters[4], &parameters[6]);
-	code = code != 0 ? code : with_listed_jobs(context, JOBS_TO_STOP, &sql);
+	const char *sql = with_listed_jobs(context, JOBS_TO_STOP);
 	for (bool more = code == 0; more;) {
 		struct reply reply;
-		if ((code = ask_query(context, buffer_string(&sql), parameters, 8, &reply)) != 0)
+		if ((code = ask_query(context, sql, parameters, 8, &reply)) != 0)
 			break;
 		more = json_count(reply.payload) == PAGE_SIZE || reply.response->rows->truncated;
 		JSON_EACH (row, reply.payload) {
@@ -156,7 +155,6 @@ static int find_matches(struct context *context, const struct arguments *argumen
 			output_more_rows(context->form, &table, &reply, more, stdout);
 		reply_finish(&reply);
 	}
-	buffer_finish(&sql);
 	return code;
 }
 

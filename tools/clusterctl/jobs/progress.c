@@ -7,7 +7,6 @@
 #include "base/memory.h"
 #include "base/name_map.h"
 #include "client/request.h"
-#include "process/writers.h"
 #include "queries/workflows.h"
 #include "workflows/recreate.h"
 
@@ -118,8 +117,6 @@ static void print_writers(struct context *context, struct screen *screen, uint64
 		if (name_map_get(warned, buffer_slice(&key)) != NULL)
 			continue;
 		const char *line = json_keep(&warned->arena, json_get(item, "text"));
-		if (strncmp(line, WRITERS_NOTICE, strlen(WRITERS_NOTICE)) != 0) /* An older node sends whole logs. */
-			continue;
 		name_map_add(warned, buffer_slice(&key), warned);
 		screen_clear(screen);
 		print_error("%s (call %lld)%s", json_keep(&warned->arena, json_get(item, "process")),

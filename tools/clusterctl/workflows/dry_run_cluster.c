@@ -8,7 +8,6 @@
 #include "catalog/tables/secrets.h"
 #include "queries/reuse.h"
 #include "workflow/jobs/image_name.h"
-#include "workflows/registration.h"
 
 #define KEYS_AT_ONCE 500
 #define HASHES_AT_ONCE 4000
@@ -187,13 +186,12 @@ static int open_forecast(struct dry_run *run, struct slice cluster)
 
 int dry_run_open(struct dry_run *run)
 {
-	bool has_registrars = cluster_has_feature(run->context, FEATURE_DEFAULT_ISOLATION) > 0;
 	struct slice row;
 	int code = try_row(run->context, SQL(DRY_RUN_NAMESPACE), &row);
 	run->prefix = slice_of(cell_text(run->context, row, 0));
 	run->person = slice_of(cell_text(run->context, row, 1));
 	if (code == 0)
-		code = read_rows(run, has_registrars ? DRY_RUN_UNITS_WITH_REGISTRAR : DRY_RUN_UNITS, NULL, copy_unit);
+		code = read_rows(run, DRY_RUN_UNITS, NULL, copy_unit);
 	if (code == 0)
 		code = read_rows(run, DRY_RUN_SECRETS, NULL, copy_secret);
 	if (code == 0)

@@ -13,7 +13,6 @@
 #include "base/utf8.h"
 #include "lang/parser.h"
 #include "wire/start.h"
-#include "records/version.h"
 #include "registration.h"
 
 #include <inttypes.h>
@@ -251,14 +250,8 @@ int run_keep(struct context *context, const struct arguments *arguments)
 int run_purge(struct context *context, const struct arguments *arguments)
 {
 	struct slice row;
-	int code = need_client(context);
+	int code = ask_row(context, SQL(SQL_PURGEABLE), &row);
 	if (code != 0)
-		return code;
-	/* An older cluster lacks the table, and refuses the request with the cause. */
-	int has = cluster_has_feature(context, FEATURE_HELD_FAILURES);
-	if (has != 1)
-		return has < 0 ? report(context) : ask(context, REQUEST(purge, Purge, NO_FIELDS), NULL);
-	if ((code = ask_row(context, SQL(SQL_PURGEABLE), &row)) != 0)
 		return code;
 	if (!flag_given(arguments, "--force"))
 		return FAIL_WITH(EXIT_FAILED,

@@ -10,7 +10,6 @@
 #include "os/clock.h"
 #include "queries/instance_statements.h"
 #include "records/labels.h"
-#include "records/version.h"
 
 #include <stddef.h>
 #include <time.h>
@@ -103,16 +102,6 @@ static int ask_waiting(struct context *context, struct selection *selection)
 	return code;
 }
 
-static int use_error_index(struct context *context, struct instance_filter *filter)
-{
-	int code = need_client(context);
-	if (code != 0)
-		return code;
-	int has_index = cluster_has_feature(context, FEATURE_ERROR_INDEX);
-	filter->only |= has_index > 0 ? ONLY_WITH_ERROR : 0U;
-	return has_index < 0 ? report(context) : 0;
-}
-
 int selection_read(struct context *context, const struct arguments *arguments, struct selection *selection)
 {
 	struct instance_filter *filter = &selection->filter;
@@ -133,8 +122,8 @@ int selection_read(struct context *context, const struct arguments *arguments, s
 	filter->labels = selection->labels.size != 0 ? buffer_string(&selection->labels) : NULL;
 	if (instance_filter_check(filter, &member, &context->error) != 0)
 		return FAIL_WITH(EXIT_USAGE, "--%s: %s", member, context->error.text);
-	if (filter->error != nullptr && (code = use_error_index(context, filter)) != 0)
-		return code;
+	if (filter->error != nullptr)
+		filter->only |= ONLY_WITH_ERROR;
 	return instance_filter_asks_leader(filter) ? ask_waiting(context, selection) : 0;
 }
 

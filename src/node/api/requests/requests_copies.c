@@ -20,7 +20,6 @@ static int add_secrets(struct node *node, struct copy_inventory *inventory)
 	return code;
 }
 
-/* A node of release 0.10 keeps no such files. */
 static int add_job_files(struct node *node, struct copy_inventory *inventory)
 {
 	struct buffer rows = BUFFER_EMPTY;
@@ -28,8 +27,7 @@ static int add_job_files(struct node *node, struct copy_inventory *inventory)
 	JSON_EACH (row, buffer_slice(&rows)) {
 		const struct member_facts *member = inventory_find_member(inventory,
 		                                                          (uint64_t)json_number(json_at(row, 0)));
-		if (member != NULL && member->presence != MEMBER_GONE &&
-		    (member->presence != MEMBER_LIVE || member->can_check))
+		if (member != NULL && member->presence != MEMBER_GONE)
 			inventory_add_path(inventory, DATA_JOB_FILES,
 			                   slice_of(json_keep(&inventory->arena, json_at(row, 1))), member->name);
 	}

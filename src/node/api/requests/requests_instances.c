@@ -112,7 +112,7 @@ static void propose_with_options(const struct request *request, const struct def
 	command->start->labels = bytes_of(body->labels);
 	command->start->deadline_ms = (msec)body->deadline_ms;
 	command->start->release_files = body->release_files;
-	command->start->expires = body->expires && versions_current(request->node) >= FEATURE_HELD_FAILURES;
+	command->start->expires = body->expires;
 	command->start->at_ms = (msec)body->at_ms;
 	command->start->delay_ms = (msec)body->delay_ms;
 	command->start->debounce_ms = (msec)body->debounce_ms;
@@ -187,9 +187,7 @@ static int accept_item(const struct request *request, const struct definition *w
 		code = accept_start_args(request->node, workflow, key.data,
 		                         member_given(members[0]) ? members[0] : SLICE("{}"), &args, error);
 	bool has_types = code == 0 && member_given(members[2]);
-	if (has_types && versions_current(request->node) < FEATURE_VALUE_TYPES)
-		code = error_set(error, ERR_UNSUPPORTED, "a value with types needs release 0.11 on every server");
-	else if (has_types)
+	if (has_types)
 		code = value_types_check(members[2], error);
 	json_begin_object(out, NULL);
 	json_write_slice(out, "key", key);

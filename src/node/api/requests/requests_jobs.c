@@ -126,7 +126,7 @@ void request_drain_node(const struct request *request)
 	command.drain->state = body->cancel ? DRAIN_NONE : DRAIN_UNDER_WAY;
 	command.drain->within_ms = (msec)body->within_ms;
 	command.drain->force = body->force != 0;
-	command.drain->awaits_people = body->awaits_people && versions_current(request->node) >= FEATURE_SINGLE_STARTS;
+	command.drain->awaits_people = body->awaits_people;
 	request_propose(request, &command);
 }
 

@@ -37,9 +37,6 @@ void request_to_named_node(const struct request *request)
 		request_serve(request);
 	else if ((request->connection & NODE_PEER_CONNECTION) != 0)
 		request_refuse(request, ERR_CONFLICT, "the request was addressed to a different node");
-	else if (request_is_confined(request) && !request_understood(request->node, request->message, id))
-		request_refuse(request, ERR_NOT_FOUND,
-		               "the target node runs release 0.10, and has no work of a namespace");
 	else if (is_there(request, id))
 		forward_to(request, id);
 }
