@@ -1,4 +1,4 @@
-/* The files of the web UI, which embed_web.cmake compiles into the binary. */
+/* The files of the web UI, which CMakeLists.txt embeds in the binary. */
 #ifndef CLUSTERD_HTTP_WEB_FILES_H
 #define CLUSTERD_HTTP_WEB_FILES_H
 

@@ -1,13 +1,5 @@
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.c)
 add_executable(clusterctl ${sources})
-foreach(name common add upgrade) # the scripts of `machine` become strings
-  set(script ${CMAKE_CURRENT_SOURCE_DIR}/machines/${name}.sh)
-  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${script})
-  file(READ ${script} bytes HEX)
-  string(REGEX REPLACE "(..)" "0x\\1," bytes "${bytes}")
-  file(CONFIGURE OUTPUT script_${name}.c CONTENT "const char script_${name}[] = {${bytes}0};\n")
-  target_sources(clusterctl PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/script_${name}.c)
-endforeach()
 target_include_directories(clusterctl PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
 target_compile_definitions(clusterctl PRIVATE CLUSTERD_VERSION="${PROJECT_VERSION}")
 target_link_libraries(clusterctl PRIVATE clusterd_apps clusterd_backup clusterd_client clusterd_coordinator clusterd_discovery clusterd_executor clusterd_ingress clusterd_queries clusterd_restore clusterd_wire clusterd_net clusterd_workflow clusterd_lang)

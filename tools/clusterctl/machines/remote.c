@@ -14,6 +14,16 @@
 #define SCRIPT_REFUSED 77 /* see common.sh */
 #define REPORT "clusterd-report "
 
+const char script_common[] = {
+#embed "common.sh" suffix(, 0)
+};
+const char script_add[] = {
+#embed "add.sh" suffix(, 0)
+};
+const char script_upgrade[] = {
+#embed "upgrade.sh" suffix(, 0)
+};
+
 /* Stores four files, each of which follows its size, in a private directory, and runs the first as root. */
 static const char receiver[] = "sh -c 'umask 077; d=$(mktemp -d) && cd $d || exit; trap \"rm -rf $d\" EXIT; for f in "
 			       "script secret clusterd.deb self-contained.deb; do "

@@ -5,7 +5,7 @@
 
 #include "command.h"
 
-/* The build makes these from the files NAME.sh. */
+/* These are the texts of the files NAME.sh. */
 extern const char script_common[], script_add[], script_upgrade[];
 
 struct package {
