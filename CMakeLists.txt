@@ -6,6 +6,7 @@ include(GNUInstallDirs)
 include(clusterd)
 include(extensions)
 include(lto)
+include(precompiled)
 
 add_subdirectory(proto)
 foreach(directory base records os lang cron overlay workflow apps election membership catalog store wire queries net process sandbox client

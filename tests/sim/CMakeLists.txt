@@ -91,6 +91,7 @@ add_executable(clusterd-sim
   sim_room_scenes.c
   sim_room_work.c
   simulation.c)
+clusterd_precompile(clusterd-sim coordinator/state/machine.h node/node_internal.h EXCEPT sim_scheduler.c)
 # Where the system has them as archives, a seed takes 7 % less time than with the shared libraries.
 foreach(library sqlite3 protobuf-c)
   find_library(ARCHIVE_${library} lib${library}.a)

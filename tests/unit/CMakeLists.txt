@@ -1,16 +1,47 @@
 # Unit tests mirror the directories of src. Each directory lists its tests with the libraries that they need:
 #   clusterd_unit_test(wal clusterd_store)      for store/test_wal.c
+# The tests of a directory are linked into one program, such as unit_store. A test that wraps or replaces a function, or has
+# arguments or flags of its own, needs the program test_NAME:
+#   clusterd_unit_test(loop ALONE clusterd_net)
 # Fixtures are in support/.
 set(support ${CMAKE_CURRENT_SOURCE_DIR}/support)
+add_library(unit_main OBJECT ${support}/unit_main.c)
+target_link_libraries(unit_main PRIVATE clusterd_flags)
+
+# The tests themselves are not optimized, which halves the time to compile them. What they test is optimized as ever.
+add_library(unit_flags INTERFACE)
+target_compile_options(unit_flags INTERFACE -O0 -Wp,-U_FORTIFY_SOURCE -Wno-missing-prototypes)
+target_link_options(unit_flags INTERFACE ${quick_linker})
 
 function(clusterd_unit_test name)
-  add_executable(test_${name} test_${name}.c)
-  target_link_libraries(test_${name} PRIVATE clusterd_flags ${ARGN} PkgConfig::CMOCKA)
-  # Compiled in half the time; what they test is optimized as ever.
-  target_compile_options(test_${name} PRIVATE $<IF:$<CONFIG:Debug>,-O0,-Og>)
-  target_link_options(test_${name} PRIVATE ${quick_linker})
-  add_test(NAME unit/${name} COMMAND test_${name})
+  cmake_parse_arguments(PARSE_ARGV 1 ARG ALONE "" "")
+  cmake_path(GET CMAKE_CURRENT_SOURCE_DIR FILENAME directory)
+  if(ARG_ALONE)
+    set(program test_${name})
+    add_executable(${program})
+    add_test(NAME unit/${name} COMMAND ${program})
+  else()
+    set(program unit_${directory})
+    if(NOT TARGET ${program})
+      add_executable(${program} $<TARGET_OBJECTS:unit_main>)
+      # A macro must be the same for the precompiled header, and so must each name in it. Pasting keeps UNIT_MAIN out of it.
+      target_compile_options(${program} PRIVATE "-DUNIT_PASTE(a,b)=a##b" "-Dmain=UNIT_PASTE(UNIT_,MAIN)")
+      clusterd_precompile(${program} stddef.h setjmp.h cmocka.h ${common_headers_${directory}})
+    endif()
+    set_source_files_properties(test_${name}.c PROPERTIES COMPILE_DEFINITIONS UNIT_MAIN=main_${name})
+    target_link_options(${program} PRIVATE LINKER:--export-dynamic-symbol=main_${name})
+    add_test(NAME unit/${name} COMMAND ${program} ${name})
+  endif()
+  target_sources(${program} PRIVATE test_${name}.c)
+  target_link_libraries(${program} PRIVATE clusterd_flags unit_flags ${ARG_UNPARSED_ARGUMENTS} PkgConfig::CMOCKA)
 endfunction()
+
+set(common_headers_catalog sqlite3.h catalog/catalog.h)
+set(common_headers_client proto/wire.pb-c.h)
+set(common_headers_coordinator coordinator/state/machine.h)
+set(common_headers_daemon node/node.h)
+set(common_headers_node node/node_internal.h)
+set(common_headers_workflow workflow/registry/registry.h)
 
 # clusterd_fixture(NAME USED…) makes a library of support/NAME.c, so that it is compiled once.
 function(clusterd_fixture name)

@@ -39,7 +39,7 @@ static inline void add(struct fixture *fixture, uint64_t job, const struct job_s
 	settings_of[job] = settings;
 	scheduler_job_role(fixture->scheduler, job,
 	                   (struct scheduler_role){.instance = instance, .priority = priority, .yields = true});
-	job_add(fixture, job, settings);
+	add_job(fixture, job, settings);
 }
 
 /* The job that is placed next, or 0. */

@@ -50,7 +50,7 @@ static bool schedules(struct fixture *fixture, uint64_t job, const struct job_se
 {
 	struct scheduler_placement found;
 	scheduler_job_role(fixture->scheduler, job, (struct scheduler_role){.instance = 1, .yields = true});
-	job_add(fixture, job, settings);
+	add_job(fixture, job, settings);
 	scheduler_avoid_nodes(fixture->scheduler, job, rank, &step);
 	return scheduler_next(fixture->scheduler, fixture->now, &found) && found.job == job;
 }
@@ -64,7 +64,7 @@ static struct job_settings *prepare(struct fixture *fixture, enum job_type type)
 	other->cpu = step->cpu = 4000;
 	step->step_of = &process;
 	node_add(fixture, 2);
-	job_add(fixture, 1, other);
+	add_job(fixture, 1, other);
 	place(fixture, other, &found);
 	node_add(fixture, 1);
 	return step;

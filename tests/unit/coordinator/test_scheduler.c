@@ -15,7 +15,7 @@ static void pack_fills_a_node_before_it_begins_another(void **state)
 	struct job_settings *job = settings_make(fixture, JOB_BATCH, JOB_PACK, 6);
 	job->cpu = 1000;
 	nodes_add(fixture, 3);
-	job_add(fixture, 1, job);
+	add_job(fixture, 1, job);
 	assert_int_equal(place_all(fixture, job, counts, 4), 6);
 	uint32_t full = 0, half = 0;
 	for (int i = 1; i <= 3; i++) {
@@ -32,7 +32,7 @@ static void pack_of_what_asks_for_nothing_goes_where_the_fewest_are(void **state
 	uint32_t counts[4] = {0};
 	struct job_settings *job = settings_make(fixture, JOB_BATCH, JOB_PACK, 9);
 	nodes_add(fixture, 3);
-	job_add(fixture, 1, job);
+	add_job(fixture, 1, job);
 	assert_int_equal(place_all(fixture, job, counts, 4), 9);
 	for (int i = 1; i <= 3; i++)
 		assert_int_equal(counts[i], 3);
@@ -47,10 +47,10 @@ static void spread_takes_where_the_fewest_of_the_job_are(void **state)
 	other->cpu = 1000;
 	job->cpu = 100;
 	nodes_add(fixture, 5);
-	job_add(fixture, 1, other);
+	add_job(fixture, 1, other);
 	assert_int_equal(place_all(fixture, other, counts, 6), 3);
 	memset(counts, 0, sizeof counts);
-	job_add(fixture, 2, job);
+	add_job(fixture, 2, job);
 	assert_int_equal(place_all(fixture, job, counts, 6), 10);
 	for (int i = 1; i <= 5; i++)
 		assert_int_equal(counts[i], 2);
@@ -63,7 +63,7 @@ static void spread_of_many_nodes_is_even(void **state)
 	struct job_settings *job = settings_make(fixture, JOB_SERVICE, JOB_SPREAD, 1250);
 	job->cpu = 10;
 	nodes_add(fixture, 500);
-	job_add(fixture, 1, job);
+	add_job(fixture, 1, job);
 	assert_int_equal(place_all(fixture, job, counts, 501), 1250);
 	for (int i = 1; i <= 500; i++)
 		assert_in_range(counts[i], 2, 3);
@@ -80,7 +80,7 @@ static void spread_prefers_the_node_that_has_more_left(void **state)
 	job->cpu = 1000;
 	scheduler_node_set(fixture->scheduler, &small);
 	scheduler_node_set(fixture->scheduler, &large);
-	job_add(fixture, 1, job);
+	add_job(fixture, 1, job);
 	place(fixture, job, &placement);
 	assert_int_equal(placement.node, 2);
 }
@@ -114,7 +114,7 @@ static void a_node_that_is_down_or_drained_or_unlike_gets_nothing(void **state)
 	node.eligible = true;
 	node.datacenter = SLICE("dc2");
 	scheduler_node_set(fixture->scheduler, &node);
-	job_add(fixture, 1, job);
+	add_job(fixture, 1, job);
 	assert_true(nothing_next(fixture));
 	assert_int_equal(scheduler_waiting(fixture->scheduler, 1), 2);
 	node.id = 4;
@@ -135,7 +135,7 @@ static void only_nodes_that_are_listed_are_taken(void **state)
 	job->nodes = nodes;
 	job->node_count = 3;
 	nodes_add(fixture, 4);
-	job_add(fixture, 1, job);
+	add_job(fixture, 1, job);
 	assert_int_equal(place_all(fixture, job, counts, 5), 4);
 	assert_int_equal(counts[2], 2);
 	assert_int_equal(counts[3], 2);
@@ -149,7 +149,7 @@ static void a_node_is_filled_and_not_more(void **state)
 	job->cpu = 100;
 	job->memory = 200 * MIB;
 	nodes_add(fixture, 1);
-	job_add(fixture, 1, job);
+	add_job(fixture, 1, job);
 	assert_int_equal(place_all(fixture, job, counts, 2), 5);
 	assert_int_equal(scheduler_waiting(fixture->scheduler, 1), 95);
 	scheduler_released(fixture->scheduler, 3);
@@ -167,7 +167,7 @@ static void a_port_is_given_once_on_a_node(void **state)
 	job->ports = ports;
 	job->port_count = 1;
 	nodes_add(fixture, 3);
-	job_add(fixture, 1, job);
+	add_job(fixture, 1, job);
 	assert_int_equal(place_all(fixture, job, counts, 4), 3);
 	for (int i = 1; i <= 3; i++)
 		assert_int_equal(counts[i], 1);
@@ -192,7 +192,7 @@ static void free_ports_are_of_the_range_and_differ(void **state)
 	job->port_count = 3;
 	rest->ports = one;
 	rest->port_count = 1;
-	job_add(fixture, 1, job);
+	add_job(fixture, 1, job);
 	place(fixture, job, &placement);
 	assert_int_equal(placement.ports[1], 20002);
 	for (int i = 0; i < 3; i++) {
@@ -200,7 +200,7 @@ static void free_ports_are_of_the_range_and_differ(void **state)
 		assert_false(seen[placement.ports[i] - 20000]);
 		seen[placement.ports[i] - 20000] = true;
 	}
-	job_add(fixture, 2, rest);
+	add_job(fixture, 2, rest);
 	for (int i = 0; i < 7; i++) {
 		place(fixture, rest, &placement);
 		assert_in_range(placement.ports[0], 20000, 20009);
@@ -223,7 +223,7 @@ static void a_free_port_rests_before_it_comes_again(void **state)
 	nodes_add(fixture, 1);
 	job->ports = ports;
 	job->port_count = 1;
-	job_add(fixture, 1, job);
+	add_job(fixture, 1, job);
 	scheduler_released(fixture->scheduler, place(fixture, job, &first));
 	place(fixture, job, &second);
 	assert_int_not_equal(first.ports[0], second.ports[0]);
@@ -239,7 +239,7 @@ static void nodes_begin_with_different_free_ports(void **state)
 	nodes_add(fixture, 3);
 	job->ports = ports;
 	job->port_count = 1;
-	job_add(fixture, 1, job);
+	add_job(fixture, 1, job);
 	for (int i = 0; i < 3; i++)
 		place(fixture, job, &placements[i]);
 	assert_int_not_equal(placements[0].ports[0], placements[1].ports[0]);
@@ -256,7 +256,7 @@ static void a_placement_counts_before_it_is_confirmed(void **state)
 	struct job_settings *job = settings_make(fixture, JOB_BATCH, JOB_PACK, 2);
 	job->cpu = 3000;
 	nodes_add(fixture, 1);
-	job_add(fixture, 1, job);
+	add_job(fixture, 1, job);
 	assert_true(scheduler_next(fixture->scheduler, 0, &placement));
 	assert_true(nothing_next(fixture));
 	assert_int_equal(scheduler_waiting(fixture->scheduler, 1), 1);
@@ -269,7 +269,7 @@ static void what_is_refused_waits_again(void **state)
 	struct job_settings *job = settings_make(fixture, JOB_BATCH, JOB_PACK, 1);
 	job->cpu = 3000;
 	nodes_add(fixture, 1);
-	job_add(fixture, 1, job);
+	add_job(fixture, 1, job);
 	assert_true(scheduler_next(fixture->scheduler, 0, &placement));
 	scheduler_refused(fixture->scheduler, 1, 0);
 	scheduler_refused(fixture->scheduler, 1, 0);
@@ -286,7 +286,7 @@ static void what_is_written_down_counts_wherever_it_is(void **state)
 	struct job_settings *job = settings_make(fixture, JOB_BATCH, JOB_PACK, 3);
 	job->cpu = 4000;
 	nodes_add(fixture, 2);
-	job_add(fixture, 1, job);
+	add_job(fixture, 1, job);
 	assert_true(scheduler_next(fixture->scheduler, 0, &placement));
 	uint64_t placed_at = placement.node;
 	placement.node = 3 - placed_at;
@@ -312,11 +312,11 @@ static void a_job_that_is_removed_does_not_wait_and_keeps_what_it_has(void **sta
 	struct job_settings *other = settings_make(fixture, JOB_BATCH, JOB_PACK, 1);
 	job->cpu = other->cpu = 4000;
 	nodes_add(fixture, 1);
-	job_add(fixture, 1, job);
+	add_job(fixture, 1, job);
 	place(fixture, job, &placement);
 	scheduler_job_remove(fixture->scheduler, 1);
 	assert_int_equal(scheduler_waiting(fixture->scheduler, 0), 0);
-	job_add(fixture, 2, other);
+	add_job(fixture, 2, other);
 	assert_true(nothing_next(fixture));
 	scheduler_released(fixture->scheduler, 1);
 	place(fixture, other, &placement);
@@ -333,10 +333,10 @@ static void a_job_that_is_told_anew_crosses_with_what_was_decided(void **state)
 	struct job_settings *changed = settings_make(fixture, JOB_BATCH, JOB_PACK, 1);
 	job->cpu = changed->cpu = 3000;
 	nodes_add(fixture, 2);
-	job_add(fixture, 1, job);
+	add_job(fixture, 1, job);
 	assert_true(scheduler_next(fixture->scheduler, 0, &first));
 	scheduler_job_remove(fixture->scheduler, 1);
-	job_add(fixture, 1, changed);
+	add_job(fixture, 1, changed);
 	assert_true(scheduler_next(fixture->scheduler, 0, &second));
 	confirm(fixture, job, &first);
 	scheduler_refused(fixture->scheduler, 1, 0); /* the second one */
@@ -347,7 +347,7 @@ static void a_job_that_is_told_anew_crosses_with_what_was_decided(void **state)
 	scheduler_job_remove(fixture->scheduler, 1);
 	struct job_settings *other = settings_make(fixture, JOB_BATCH, JOB_PACK, 2);
 	other->cpu = 4000;
-	job_add(fixture, 2, other);
+	add_job(fixture, 2, other);
 	place(fixture, other, &first);
 	place(fixture, other, &second);
 }
@@ -363,8 +363,8 @@ static void the_higher_priority_comes_first(void **state)
 	high->priority = 51;
 	high->cpu = low->cpu = 1000;
 	nodes_add(fixture, 1);
-	job_add(fixture, 1, low);
-	job_add(fixture, 2, high);
+	add_job(fixture, 1, low);
+	add_job(fixture, 2, high);
 	for (int i = 0; i < 4; i++) {
 		place(fixture, i < 3 ? high : low, &placement);
 		assert_int_equal(placement.job, i < 3 ? 2 : 1);
@@ -382,7 +382,7 @@ static void equal_jobs_come_to_equal_numbers(void **state)
 	for (uint64_t i = 0; i < 3; i++) {
 		settings[i] = settings_make(fixture, JOB_BATCH, JOB_PACK, 100);
 		settings[i]->memory = 64 * MIB;
-		job_add(fixture, i + 1, settings[i]);
+		add_job(fixture, i + 1, settings[i]);
 	}
 	for (int placed = 0; placed < 32; placed++) {
 		place(fixture, settings[0], &placement);
@@ -409,8 +409,8 @@ static void the_smaller_dominant_share_comes_next(void **state)
 	a->memory = 4 * MIB;
 	b->cpu = 3000;
 	b->memory = MIB;
-	job_add(fixture, 1, a);
-	job_add(fixture, 2, b);
+	add_job(fixture, 1, a);
+	add_job(fixture, 2, b);
 	while (scheduler_next(fixture->scheduler, 0, &placement)) {
 		confirm(fixture, placement.job == 1 ? a : b, &placement);
 		counts[placement.job - 1]++;
@@ -428,8 +428,8 @@ static void one_that_does_not_fit_holds_up_nobody(void **state)
 	large->cpu = 5000;
 	large->priority = 60;
 	nodes_add(fixture, 2);
-	job_add(fixture, 1, large);
-	job_add(fixture, 2, small);
+	add_job(fixture, 1, large);
+	add_job(fixture, 2, small);
 	place(fixture, small, &placement);
 	assert_int_equal(placement.job, 2);
 	assert_true(nothing_next(fixture));
@@ -448,7 +448,7 @@ static void a_task_in_backoff_comes_when_it_is_time(void **state)
 	struct job_settings *job = settings_make(fixture, JOB_SERVICE, JOB_SPREAD, 3);
 	nodes_add(fixture, 1);
 	assert_true(scheduler_deadline(fixture->scheduler) == MSEC_NEVER);
-	job_add(fixture, 1, job);
+	add_job(fixture, 1, job);
 	for (int i = 0; i < 3; i++)
 		place(fixture, job, &placement);
 	scheduler_released(fixture->scheduler, 2);
@@ -476,7 +476,7 @@ static void a_million_tasks_wait(void **state)
 	struct scheduler_placement placement;
 	struct job_settings *job = settings_make(fixture, JOB_BATCH, JOB_PACK, 1000000);
 	job->cpu = 1000;
-	job_add(fixture, 1, job);
+	add_job(fixture, 1, job);
 	assert_true(nothing_next(fixture));
 	assert_int_equal(scheduler_waiting(fixture->scheduler, 1), 1000000);
 	nodes_add(fixture, 1);

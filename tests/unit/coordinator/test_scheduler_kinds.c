@@ -14,7 +14,7 @@ static void random_takes_nodes_that_differ(void **state)
 	uint32_t counts[11] = {0};
 	struct job_settings *job = settings_make(fixture, JOB_BATCH, JOB_RANDOM, 10);
 	nodes_add(fixture, 10);
-	job_add(fixture, 1, job);
+	add_job(fixture, 1, job);
 	assert_int_equal(place_all(fixture, job, counts, 11), 10);
 	for (int i = 1; i <= 10; i++)
 		assert_int_equal(counts[i], 1);
@@ -27,7 +27,7 @@ static void random_is_drawn_evenly(void **state)
 	struct job_settings *job = settings_make(fixture, JOB_BATCH, JOB_RANDOM, 3);
 	nodes_add(fixture, 10);
 	for (uint64_t i = 1; i <= 1000; i++) {
-		job_add(fixture, i, job);
+		add_job(fixture, i, job);
 		assert_int_equal(place_all(fixture, job, counts, 11), 3);
 	}
 	for (int i = 1; i <= 10; i++)
@@ -40,7 +40,7 @@ static void random_of_more_than_there_are_is_placed_nowhere(void **state)
 	uint32_t counts[5] = {0};
 	struct job_settings *job = settings_make(fixture, JOB_BATCH, JOB_RANDOM, 4);
 	nodes_add(fixture, 3);
-	job_add(fixture, 1, job);
+	add_job(fixture, 1, job);
 	assert_true(nothing_next(fixture));
 	assert_int_equal(scheduler_waiting(fixture->scheduler, 1), 4);
 	node_add(fixture, 4);
@@ -53,7 +53,7 @@ static void random_service_is_placed_as_far_as_there_are_nodes(void **state)
 	uint32_t counts[4] = {0};
 	struct job_settings *job = settings_make(fixture, JOB_SERVICE, JOB_RANDOM, 3);
 	nodes_add(fixture, 2);
-	job_add(fixture, 1, job);
+	add_job(fixture, 1, job);
 	assert_int_equal(place_all(fixture, job, counts, 4), 2);
 	assert_int_equal(scheduler_waiting(fixture->scheduler, 1), 1);
 	node_add(fixture, 3);
@@ -72,7 +72,7 @@ static void pinned_goes_where_it_is_told(void **state)
 	job->node_count = 3;
 	job->cpu = 3000;
 	nodes_add(fixture, 3);
-	job_add(fixture, 1, job);
+	add_job(fixture, 1, job);
 	place(fixture, job, &placement);
 	assert_int_equal(placement.task, 0);
 	assert_int_equal(placement.node, 3);
@@ -94,7 +94,7 @@ static void pinned_goes_to_the_machine_that_has_taken_the_name_of_a_dead_one(voi
 	struct job_settings *job = settings_make(fixture, JOB_SERVICE, JOB_PINNED, 2);
 	job->nodes = nodes;
 	job->node_count = 2;
-	job_add(fixture, 1, job);
+	add_job(fixture, 1, job);
 	for (uint64_t id = 1; id <= 2; id++) {
 		struct scheduler_node node = node_like(id);
 		node.name = SLICE("db1");
@@ -127,7 +127,7 @@ static void a_host_stands_for_its_node_and_a_name_goes_before_it(void **state)
 	node = node_like(2);
 	node.host = SLICE("beta");
 	scheduler_node_set(fixture->scheduler, &node);
-	job_add(fixture, 1, job);
+	add_job(fixture, 1, job);
 	place(fixture, job, &placement);
 	assert_int_equal(placement.node, 4);
 	place(fixture, job, &placement);
@@ -144,9 +144,9 @@ static void a_group_is_placed_whole_or_not_at_all(void **state)
 	job->group = true;
 	job->cpu = other->cpu = 2000;
 	nodes_add(fixture, 2);
-	job_add(fixture, 1, job);
+	add_job(fixture, 1, job);
 	assert_true(nothing_next(fixture));
-	job_add(fixture, 2, other);
+	add_job(fixture, 2, other);
 	place(fixture, other, &placement);
 	assert_int_equal(placement.job, 2);
 	node_add(fixture, 3);
@@ -183,7 +183,7 @@ static void what_was_refused_of_a_group_follows_alone(void **state)
 	struct job_settings *job = settings_make(fixture, JOB_BATCH, JOB_PACK, 3);
 	job->group = true;
 	nodes_add(fixture, 2);
-	job_add(fixture, 1, job);
+	add_job(fixture, 1, job);
 	place(fixture, job, &placement);
 	place(fixture, job, &placement);
 	assert_true(scheduler_next(fixture->scheduler, 0, &placement));
@@ -204,11 +204,11 @@ static void a_system_job_has_one_on_each_node_that_fits(void **state)
 	other->cpu = 4000;
 	small.cpu = 400;
 	node_add(fixture, 1);
-	job_add(fixture, 2, other);
+	add_job(fixture, 2, other);
 	place(fixture, other, &placement);
 	node_add(fixture, 2);
 	scheduler_node_set(fixture->scheduler, &small);
-	job_add(fixture, 1, job);
+	add_job(fixture, 1, job);
 	assert_int_equal(place_all(fixture, job, counts, 6), 1);
 	assert_int_equal(counts[2], 1);
 	assert_int_equal(scheduler_waiting(fixture->scheduler, 1), 2);
@@ -227,7 +227,7 @@ static void a_node_of_a_system_job_waits_out_its_backoff(void **state)
 	struct scheduler_placement first, second, again;
 	struct job_settings *job = settings_make(fixture, JOB_SYSTEM, JOB_SPREAD, 1);
 	nodes_add(fixture, 2);
-	job_add(fixture, 1, job);
+	add_job(fixture, 1, job);
 	uint64_t allocation = place(fixture, job, &first);
 	place(fixture, job, &second);
 	assert_int_not_equal(first.task, second.task);
@@ -255,7 +255,7 @@ static void a_new_leader_goes_on_with_what_is_written_down(void **state)
 	struct job_settings *job = settings_make(fixture, JOB_SYSTEM, JOB_SPREAD, 1);
 	confirm(fixture, job, &placement); /* before its node, before its job */
 	nodes_add(fixture, 2);
-	job_add(fixture, 1, job);
+	add_job(fixture, 1, job);
 	place(fixture, job, &placement);
 	assert_int_equal(placement.node, 1);
 	assert_int_not_equal(placement.task, 4);
@@ -305,7 +305,7 @@ static void a_plan_is_what_comes_and_changes_nothing(void **state)
 		size_t count = scheduler_plan(fixture->scheduler, job, 20, planned, 40, NULL);
 		assert_int_equal(scheduler_plan(fixture->scheduler, job, 20, again, 40, NULL), count);
 		assert_memory_equal(planned, again, count * sizeof *planned);
-		job_add(fixture, id, job);
+		add_job(fixture, id, job);
 		for (size_t i = 0; i < count; i++) {
 			planned[i].job = id;
 			place(fixture, job, &placement);
@@ -328,7 +328,7 @@ static void it_is_told_why_nothing_fits(void **state)
 	job->on = on;
 	job->on_count = 1;
 	job->memory = 512 * MIB;
-	job_add(fixture, 1, job);
+	add_job(fixture, 1, job);
 	scheduler_explain(fixture->scheduler, 1, &out);
 	assert_string_equal(buffer_string(&out), "There is no node yet that could run it.\n");
 	for (uint64_t id = 1; id <= 5; id++) {
@@ -346,7 +346,7 @@ static void it_is_told_why_nothing_fits(void **state)
 	                                         "1 of 5 nodes: down\n"
 	                                         "1 of 5 nodes: tags: without \"gpu\"\n"
 	                                         "What would help: a larger node, or a smaller request.\n");
-	job_add(fixture, 2, other);
+	add_job(fixture, 2, other);
 	place(fixture, other, &placement);
 	buffer_clear(&out);
 	scheduler_explain(fixture->scheduler, 2, &out);
@@ -364,13 +364,13 @@ static void it_is_told_what_whole_jobs_wait_for(void **state)
 	struct job_settings *pinned = settings_make(fixture, JOB_BATCH, JOB_PINNED, 2);
 	struct job_settings *group = settings_make(fixture, JOB_BATCH, JOB_PACK, 3);
 	nodes_add(fixture, 2);
-	job_add(fixture, 1, random);
+	add_job(fixture, 1, random);
 	assert_true(nothing_next(fixture));
 	scheduler_explain(fixture->scheduler, 1, &out);
 	assert_string_equal(buffer_string(&out), "3 tasks need a different node each; 2 nodes have capacity.\n");
 	pinned->nodes = nodes;
 	pinned->node_count = 2;
-	job_add(fixture, 2, pinned);
+	add_job(fixture, 2, pinned);
 	place(fixture, pinned, &placement);
 	buffer_clear(&out);
 	scheduler_explain(fixture->scheduler, 2, &out);

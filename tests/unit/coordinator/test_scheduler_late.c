@@ -60,7 +60,7 @@ static void step(struct world *world, struct random *random)
 	switch (random_below(random, 6)) {
 	case 0:
 		scheduler_job_remove(world->fixture->scheduler, JOB);
-		job_add(world->fixture, JOB, world->settings);
+		add_job(world->fixture, JOB, world->settings);
 		break;
 	case 1:
 		node.up = random_below(random, 3) != 0;
@@ -84,7 +84,7 @@ static void a_system_job_comes_to_each_node_however_decisions_cross(void **state
 		struct random random = {.state = seed};
 		scheduler_setup(state);
 		struct world world = {.fixture = *state, .settings = settings_make(*state, JOB_SYSTEM, JOB_SPREAD, 1)};
-		job_add(world.fixture, JOB, world.settings);
+		add_job(world.fixture, JOB, world.settings);
 		for (uint64_t steps = seed % STEPS; steps > 0; steps--)
 			step(&world, &random);
 		nodes_add(world.fixture, NODES);

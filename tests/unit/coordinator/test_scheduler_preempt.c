@@ -13,7 +13,7 @@ static uint64_t occupy(struct fixture *fixture, uint64_t job, uint32_t priority,
 	struct job_settings *settings = settings_make(fixture, JOB_BATCH, JOB_PACK, 1);
 	settings->priority = priority;
 	settings->cpu = cpu;
-	job_add(fixture, job, settings);
+	add_job(fixture, job, settings);
 	return place(fixture, settings, &placement);
 }
 
@@ -22,7 +22,7 @@ static struct job_settings *wants(struct fixture *fixture, uint64_t job, uint32_
 	struct job_settings *settings = settings_make(fixture, JOB_BATCH, JOB_PACK, 1);
 	settings->priority = priority;
 	settings->cpu = cpu;
-	job_add(fixture, job, settings);
+	add_job(fixture, job, settings);
 	return settings;
 }
 
@@ -73,7 +73,7 @@ static void a_system_job_is_never_put_out(void **state)
 	system->priority = 1;
 	system->cpu = 4000;
 	nodes_add(fixture, 1);
-	job_add(fixture, 1, system);
+	add_job(fixture, 1, system);
 	place(fixture, system, &placement);
 	wants(fixture, 2, 90, 1000);
 	assert_true(nothing_next(fixture));
@@ -123,10 +123,10 @@ static void who_has_the_port_is_put_out(void **state)
 	low->port_count = high->port_count = 1;
 	high->priority = 70;
 	nodes_add(fixture, 1);
-	job_add(fixture, 1, low);
+	add_job(fixture, 1, low);
 	uint64_t holder = place(fixture, low, &placement);
 	occupy(fixture, 2, 10, 1000);
-	job_add(fixture, 3, high);
+	add_job(fixture, 3, high);
 	assert_true(scheduler_next(fixture->scheduler, 0, &placement));
 	assert_int_equal(placement.victim_count, 1);
 	assert_int_equal(placement.victims[0], holder);
@@ -188,7 +188,7 @@ static void a_plan_says_how_many_would_go(void **state)
 	assert_int_equal(planned[0].victim_count, 1);
 	assert_int_equal(planned[1].victim_count, 1);
 	assert_true(nothing_next(fixture));
-	job_add(fixture, 3, high);
+	add_job(fixture, 3, high);
 	for (int i = 0; i < 2; i++) {
 		assert_true(scheduler_next(fixture->scheduler, 0, &placement));
 		assert_int_equal(placement.victim_count, 1);

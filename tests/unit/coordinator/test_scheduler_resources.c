@@ -34,7 +34,7 @@ static uint64_t occupy(struct fixture *fixture, uint64_t job, uint32_t priority,
 	struct scheduler_placement placement;
 	struct job_settings *settings = asking(fixture, 1, request);
 	settings->priority = priority;
-	job_add(fixture, job, settings);
+	add_job(fixture, job, settings);
 	return place(fixture, settings, &placement);
 }
 
@@ -55,7 +55,7 @@ static void tasks_get_no_more_than_nodes_declare(void **state)
 	node_has(fixture, 2, "gpu=0,1,2");
 	node_has(fixture, 3, "gpu=0,1,2,3");
 	struct job_settings *settings = asking(fixture, 5, REQUEST(two_gpus));
-	job_add(fixture, 1, settings);
+	add_job(fixture, 1, settings);
 	assert_int_equal(place_all(fixture, settings, counts, 4), 3);
 	assert_int_equal(counts[2], 1);
 	assert_int_equal(counts[3], 2);
@@ -74,7 +74,7 @@ static void a_task_needs_all_its_resources_on_one_node(void **state)
 	struct fixture *fixture = *state;
 	node_has(fixture, 1, "gpu=0");
 	node_has(fixture, 2, "license=a");
-	job_add(fixture, 1, asking(fixture, 1, REQUEST(gpu_and_license)));
+	add_job(fixture, 1, asking(fixture, 1, REQUEST(gpu_and_license)));
 	assert_true(nothing_next(fixture));
 	assert_true(scheduler_is_stuck(fixture->scheduler, 1));
 	occupy(fixture, 2, 50, REQUEST(one_gpu)); /* it does not wait behind the other request */
@@ -88,7 +88,7 @@ static void a_node_that_returns_with_fewer_is_not_overcommitted(void **state)
 	uint64_t second = occupy(fixture, 2, 50, REQUEST(one_gpu));
 	node_has(fixture, 1, "gpu=0");
 	occupy(fixture, 3, 50, (struct resource_request){0});
-	job_add(fixture, 4, asking(fixture, 1, REQUEST(one_gpu)));
+	add_job(fixture, 4, asking(fixture, 1, REQUEST(one_gpu)));
 	scheduler_released(fixture->scheduler, first);
 	assert_true(nothing_next(fixture));
 	scheduler_released(fixture->scheduler, second);
@@ -112,7 +112,7 @@ static void a_group_waits_until_there_are_enough_for_all(void **state)
 	struct job_settings *settings = asking(fixture, 3, REQUEST(one_gpu));
 	settings->group = true;
 	node_has(fixture, 1, "gpu=0,1");
-	job_add(fixture, 1, settings);
+	add_job(fixture, 1, settings);
 	assert_true(nothing_next(fixture));
 	node_has(fixture, 2, "gpu=0");
 	assert_int_equal(place_all(fixture, settings, counts, 3), 3);
@@ -128,7 +128,7 @@ static void only_holders_of_the_resource_are_preempted(void **state)
 	uint64_t victim = occupy(fixture, 2, 20, REQUEST(two_gpus));
 	occupy(fixture, 3, 30, REQUEST(two_gpus));
 	struct job_settings *settings = asking(fixture, 2, REQUEST(one_gpu));
-	job_add(fixture, 4, settings);
+	add_job(fixture, 4, settings);
 	assert_true(scheduler_next(fixture->scheduler, 0, &placement));
 	assert_int_equal(placement.victim_count, 1);
 	assert_int_equal(placement.victims[0], victim);
@@ -161,9 +161,9 @@ static void a_service_that_holds_them_makes_a_job_stuck(void **state)
 	struct job_settings *service = asking(fixture, 1, REQUEST(one_gpu));
 	service->type = JOB_SERVICE;
 	node_has(fixture, 1, "gpu=0,1");
-	job_add(fixture, 1, service);
+	add_job(fixture, 1, service);
 	place(fixture, service, &placement);
-	job_add(fixture, 2, asking(fixture, 1, REQUEST(two_gpus)));
+	add_job(fixture, 2, asking(fixture, 1, REQUEST(two_gpus)));
 	assert_true(nothing_next(fixture));
 	assert_true(scheduler_is_stuck(fixture->scheduler, 2));
 }

@@ -1,4 +1,4 @@
-clusterd_unit_test(loop clusterd_net)
+clusterd_unit_test(loop ALONE clusterd_net)
 target_link_options(test_loop PRIVATE -Wl,--wrap=clock_gettime)
 clusterd_unit_test(stream clusterd_net)
 clusterd_unit_test(listener clusterd_net)

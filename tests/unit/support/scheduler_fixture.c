@@ -61,7 +61,7 @@ struct job_settings *settings_make(struct fixture *fixture, enum job_type type, 
 	return settings;
 }
 
-void job_add(struct fixture *fixture, uint64_t job, const struct job_settings *settings)
+void add_job(struct fixture *fixture, uint64_t job, const struct job_settings *settings)
 {
 	scheduler_job_add(fixture->scheduler, job, settings, 0, settings->count);
 }

@@ -25,7 +25,7 @@ void node_add(struct fixture *fixture, uint64_t id);
 /* Settings with all defaults of a batch job, kept until the end of the test. */
 struct job_settings *settings_make(struct fixture *fixture, enum job_type type, enum job_placement placement,
                                    uint32_t count);
-void job_add(struct fixture *fixture, uint64_t job, const struct job_settings *settings);
+void add_job(struct fixture *fixture, uint64_t job, const struct job_settings *settings);
 
 /* The next placement, which must be one; confirmed. Returns its allocation. */
 uint64_t place(struct fixture *fixture, const struct job_settings *settings, struct scheduler_placement *ret_placement);
