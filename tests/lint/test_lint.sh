@@ -4,12 +4,12 @@
 . "$(dirname "$0")/../cluster/lib/node.sh"
 hash clang-format-22 clang-tidy-22 shellcheck git || { echo "skipped: the linters are missing; install them with tools/bootstrap --lint" && exit 77; }
 
-mkdir -p "$work"/tree/{tools,src,build/dev}
+mkdir -p "$work"/tree/{tools,src,build/lint}
 cd "$work/tree" || exit 1
 cp "$here"/../../../{.clang-format,.clang-tidy,.gitignore} .
 cp "$here/../../../tools/lint" "$work/lint"
 ln -s "$work/lint" tools/lint
-printf '[{"directory": "%s", "file": "src/old.c", "command": "cc -c src/old.c"}]\n' "$PWD" >build/dev/compile_commands.json
+printf '[{"directory": "%s", "file": "src/old.c", "command": "cc -c src/old.c"}]\n' "$PWD" >build/lint/compile_commands.json
 echo 'int  old( void ){return 0;}' >src/old.c
 printf 'release none\nsrc/old.c\ntools/lint\n' >tools/lint-exempt
 
@@ -35,6 +35,9 @@ rejects "a finding of clang-tidy fails" misc-redundant-expression
 mv src/new.c src/new.h
 rejects "it fails in a header, too" misc-redundant-expression
 rm src/new.h
+printf 'int pick(const int *p, int n)\n{\n\tif (n > 0)\n\t\tp = &(int){n};\n\treturn *p;\n}\n' >src/new.c
+rejects "a compound literal that outlives its block fails" dangling-compound-literal
+rm src/new.c
 printf '#!/bin/sh\nls %s\n' "\$1" >"tools/new script"
 rejects "a finding of shellcheck fails" SC2086
 rm "tools/new script"
