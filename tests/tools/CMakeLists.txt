@@ -10,3 +10,11 @@ add_test(NAME tools/features
   COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/features.py ${CMAKE_BINARY_DIR} $<TARGET_FILE:clusterd> $<TARGET_FILE:clusterctl>
           $<TARGET_FILE:extension_store> $<TARGET_FILE:bench-native> $<TARGET_FILE:bench-sqlite>)
 set_tests_properties(tools/features PROPERTIES TIMEOUT 300)
+
+if(CLUSTERD_CHECK_LOG) # a test build
+  add_library(recorded_commands OBJECT recorded_commands.c)
+  target_include_directories(recorded_commands PRIVATE ${CMAKE_SOURCE_DIR}/tools/clusterctl)
+  target_link_libraries(recorded_commands PRIVATE clusterd_client)
+  target_sources(clusterctl PRIVATE $<TARGET_OBJECTS:recorded_commands>)
+  target_link_options(clusterctl PRIVATE -Wl,--wrap=arguments_check_text)
+endif()
