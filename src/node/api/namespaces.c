@@ -315,7 +315,6 @@ bool namespace_sees_text(struct node *node, const char *namespace, struct slice 
 	return is_in == 1;
 }
 
-/* A command that only ends something, or that is for the whole cluster, must not create the namespace. */
 /* A request about personal jobs is in no namespace, although its token has one. */
 static bool is_in_namespace(const Clusterd__Wire__Request *message)
 {
@@ -325,6 +324,7 @@ static bool is_in_namespace(const Clusterd__Wire__Request *message)
 	       person_request_is_of_pipeline(message);
 }
 
+/* A command that only ends something, or that is for the whole cluster, must not create the namespace. */
 void request_mark_command(const struct request *request, struct arena *arena, Log__Entry *command)
 {
 	const Clusterd__Wire__Request *message = request->message;
