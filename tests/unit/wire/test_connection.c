@@ -291,7 +291,7 @@ static void second_hello_is_refused(void **state)
 	(void)state;
 	open_both();
 	connection_begin(client, &to_server);
-	assert_server_refuses(ERR_INVALID, "frame 2 at byte 45: a client may not send a hello frame");
+	assert_server_refuses(ERR_INVALID, "frame 2 at byte 43: a client may not send a hello frame");
 }
 
 static const struct connection_node one_node = {.id = 1, .generation = 1, .address = "h1:1"};
@@ -371,7 +371,7 @@ static void frame_that_the_role_forbids_is_named(void **state)
 	(void)state;
 	open_both();
 	frame_append(&to_server, FRAME_RESULT, 0, SLICE(""), SLICE(""));
-	assert_server_refuses(ERR_INVALID, "frame 2 at byte 45: a client may not send a result frame");
+	assert_server_refuses(ERR_INVALID, "frame 2 at byte 43: a client may not send a result frame");
 }
 
 static void client_names_what_a_server_may_not_send(void **state)
@@ -388,7 +388,7 @@ static void streams_are_for_requests_and_their_answers(void **state)
 	(void)state;
 	open_both();
 	frame_append(&to_server, FRAME_REQUEST, 0, SLICE(""), SLICE(""));
-	assert_server_refuses(ERR_INVALID, "frame 2 at byte 45: unexpected request frame on stream 0");
+	assert_server_refuses(ERR_INVALID, "frame 2 at byte 43: unexpected request frame on stream 0");
 	connection_destroy(server);
 	connection_destroy(client);
 	create();
@@ -402,7 +402,7 @@ static void cancel_holds_nothing(void **state)
 	(void)state;
 	open_both();
 	frame_append(&to_server, FRAME_CANCEL, 3, SLICE("x"), SLICE("y"));
-	assert_server_refuses(ERR_INVALID, "frame 2 at byte 45: a cancel frame must be empty, but has 2 bytes");
+	assert_server_refuses(ERR_INVALID, "frame 2 at byte 43: a cancel frame must be empty, but has 2 bytes");
 }
 
 /* --- frames, in pieces and damaged */
@@ -440,7 +440,7 @@ static void damaged_frame_ends_the_connection_with_its_place(void **state)
 	assert_int_equal(server_next(), CONNECTION_FRAME);
 	assert_int_equal(server_next(), CONNECTION_FAILED);
 	assert_int_equal(error.code, ERR_CORRUPT);
-	assert_memory_equal(error.text, "frame 3 at byte 70: checksum mismatch in request frame of 26 bytes: expected ",
+	assert_memory_equal(error.text, "frame 3 at byte 68: checksum mismatch in request frame of 26 bytes: expected ",
 	                    62);
 	assert_int_equal(client_next(), CONNECTION_GOODBYE);
 	assert_int_equal(error.code, ERR_CORRUPT);
@@ -464,9 +464,9 @@ static void message_that_is_malformed_ends_the_connection_with_its_place(void **
 	frame_append(&to_server, FRAME_REQUEST, 4, SLICE("\x08\x01\x52"), SLICE(""));
 	assert_int_equal(server_next(), CONNECTION_FRAME);
 	assert_int_equal(connection_unpack(server, &frame, &arena, &to_client, &message, &error), ERR_INVALID);
-	assert_string_equal(error.text, "frame 2 at byte 45: Request at byte 2: unterminated length");
+	assert_string_equal(error.text, "frame 2 at byte 43: Request at byte 2: unterminated length");
 	assert_int_equal(client_next(), CONNECTION_GOODBYE);
-	assert_string_equal(error.text, "frame 2 at byte 45: Request at byte 2: unterminated length");
+	assert_string_equal(error.text, "frame 2 at byte 43: Request at byte 2: unterminated length");
 	assert_int_equal(server_next(), CONNECTION_MORE);
 	arena_finish(&arena);
 }
