@@ -24,6 +24,14 @@ add_subdirectory(tools/bench)
 add_subdirectory(examples/c)
 add_subdirectory(packaging)
 
+option(CLUSTERD_UNOPTIMIZED "Do not optimize the code in which the tests spend little time" OFF)
+if(CLUSTERD_UNOPTIMIZED)
+  foreach(target clusterctl clusterd_apps clusterd_backup clusterd_client clusterd_daemon clusterd_executor clusterd_extension
+      clusterd_http clusterd_ingress clusterd_process clusterd_router clusterd_sandbox)
+    target_link_libraries(${target} PRIVATE clusterd_flags clusterd_unoptimized)
+  endforeach()
+endif()
+
 option(CLUSTERD_TESTS "Build the tests" ON)
 if(CLUSTERD_TESTS)
   enable_testing()

@@ -83,8 +83,8 @@ if(NOT CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
   # Servers of different architectures must compute the same results.
   target_compile_options(clusterd_flags INTERFACE -fsigned-char -ffp-contract=off)
 endif()
-if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CLUSTERD_SANITIZE)
-  # This compiles a tenth faster. Other builds show the macros in which a warning arises.
+if(CMAKE_C_COMPILER_ID STREQUAL "GNU")
+  # This compiles a tenth faster. A warning within a macro then names only the line that uses the macro.
   target_compile_options(clusterd_flags INTERFACE -ftrack-macro-expansion=0)
 endif()
 if(CLUSTERD_SANITIZE)
@@ -100,6 +100,10 @@ if(CLUSTERD_FUZZ)
   target_compile_options(clusterd_flags INTERFACE -fsanitize=fuzzer-no-link)
   target_link_options(clusterd_flags INTERFACE -fsanitize=fuzzer-no-link)
 endif()
+
+# Without optimization, a target compiles in two thirds of the time. Link this after clusterd_flags.
+add_library(clusterd_unoptimized INTERFACE)
+target_compile_options(clusterd_unoptimized INTERFACE -O0 -Wp,-U_FORTIFY_SOURCE)
 
 # clusterd_library(NAME [SOURCES …] [EXCEPT …] USES …) defines the library clusterd_NAME. Without SOURCES it consists of every
 # C file in and below the current directory, except those listed after EXCEPT.

@@ -8,11 +8,6 @@ set(support ${CMAKE_CURRENT_SOURCE_DIR}/support)
 add_library(unit_main OBJECT ${support}/unit_main.c)
 target_link_libraries(unit_main PRIVATE clusterd_flags)
 
-# The tests themselves are not optimized, which halves the time to compile them. What they test is optimized as ever.
-add_library(unit_flags INTERFACE)
-target_compile_options(unit_flags INTERFACE -O0 -Wp,-U_FORTIFY_SOURCE -Wno-missing-prototypes)
-target_link_options(unit_flags INTERFACE ${quick_linker})
-
 function(clusterd_unit_test name)
   cmake_parse_arguments(PARSE_ARGV 1 ARG ALONE "" "")
   cmake_path(GET CMAKE_CURRENT_SOURCE_DIR FILENAME directory)
@@ -28,12 +23,14 @@ function(clusterd_unit_test name)
       target_compile_options(${program} PRIVATE "-DUNIT_PASTE(a,b)=a##b" "-Dmain=UNIT_PASTE(UNIT_,MAIN)")
       clusterd_precompile(${program} stddef.h setjmp.h cmocka.h ${common_headers_${directory}})
     endif()
-    set_source_files_properties(test_${name}.c PROPERTIES COMPILE_DEFINITIONS UNIT_MAIN=main_${name})
+    set_source_files_properties(test_${name}.c PROPERTIES
+      COMPILE_DEFINITIONS UNIT_MAIN=main_${name} COMPILE_OPTIONS -Wno-missing-prototypes)
     target_link_options(${program} PRIVATE LINKER:--export-dynamic-symbol=main_${name})
     add_test(NAME unit/${name} COMMAND ${program} ${name})
   endif()
   target_sources(${program} PRIVATE test_${name}.c)
-  target_link_libraries(${program} PRIVATE clusterd_flags unit_flags ${ARG_UNPARSED_ARGUMENTS} PkgConfig::CMOCKA)
+  target_link_libraries(${program} PRIVATE clusterd_flags clusterd_unoptimized ${ARG_UNPARSED_ARGUMENTS} PkgConfig::CMOCKA)
+  target_link_options(${program} PRIVATE ${quick_linker})
 endfunction()
 
 set(common_headers_catalog sqlite3.h catalog/catalog.h)
