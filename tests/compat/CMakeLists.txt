@@ -1,5 +1,5 @@
 # What the releases offered and stored keeps working. generate.sh wrote the files in released/.
-set(last 0.10)
+set(last 0.11)
 add_executable(compat_refusals refusals.c)
 target_link_libraries(compat_refusals PRIVATE clusterd_example_flags libclusterd)
 clusterd_extension(older TEST SOURCES older_extension.c) # only for its warnings: the test compiles it against older headers
@@ -46,7 +46,7 @@ function(add_compat_test name script)
 endfunction()
 
 # What every release has stored. The longest tests start first, so that none of them runs alone at the end.
-foreach(number RANGE 1 10)
+foreach(number RANGE 1 11)
   set(release 0.${number})
   add_compat_test(stored_data_${release} stored_data.sh ${release} ${programs} stored)
   add_compat_test(stored_servers_${release} stored_data.sh ${release} ${programs} servers)
@@ -54,7 +54,7 @@ foreach(number RANGE 1 10)
   if(number GREATER 2)
     add_compat_test(stored_rows_${release} stored_data.sh ${release} ${programs} stored rows)
   endif()
-  foreach(subject cluster branches pipelines outputs)
+  foreach(subject cluster branches pipelines outputs namespaces)
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/released/${release}/${subject}.tar.xz)
       add_compat_test(stored_${subject}_${release} stored_${subject}.sh ${release} ${programs})
     endif()

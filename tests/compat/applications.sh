@@ -10,6 +10,7 @@ use "$old"
 . "$compat/../cluster/compose/compose_lib.sh"
 # shellcheck source=/dev/null
 . "$compat/../cluster/ingress/ingress_lib.sh"
+oldest_version=$(sed -n 's/^#define MACHINE_VERSION_OLDEST //p' "$compat/../../src/records/version.h")
 export COMPAT_PASSWORD='correct horse battery' XDG_CACHE_HOME=$work/cache
 begin_cluster a
 start_pebble 3600
@@ -37,12 +38,12 @@ back_up
 before=$(tasks) serial=$(serial_of shop.example.com) version=$(status_field a machine_version)
 
 use "$new"
-if [ "$version" -ge 11 ]; then stop_member a || fail "the old node did not stop cleanly"; else stop_with_tasks a; fi
+if [ "$version" -ge "$oldest_version" ]; then stop_member a || fail "the old node did not stop cleanly"; else stop_with_tasks a; fi
 PATH=$(dirname "$CLUSTERCTL"):$PATH
 restart a
 until_true "the cluster is upgraded" has_new_version
 until_true "the project is still served" is_served
-if [ "$version" -ge 11 ]; then
+if [ "$version" -ge "$oldest_version" ]; then
 	CLUSTERCTL=$old/tools/clusterctl/clusterctl up
 	same "the old client's up restarts nothing" "$(tasks)" "$before"
 fi

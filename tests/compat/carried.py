@@ -4,6 +4,7 @@ released/0.9 has a journal of this function, so its operations must never change
 program starts the function instead. carried.js is the counterpart in JavaScript.
 """
 
+import os
 import sys
 
 import clusterd
@@ -11,6 +12,7 @@ import pydantic
 from clusterd import Directory, File
 
 worker = clusterd.Worker()
+CENTS = 5 if "COMPAT_WHOLE_ROWS" in os.environ else "unreadable"
 
 
 class Row(pydantic.BaseModel):
@@ -20,7 +22,8 @@ class Row(pydantic.BaseModel):
 
 def partial_row(id: int) -> Row:
     row = Row(id=id, cents=5)
-    del vars(row)["cents"]
+    if CENTS == "unreadable":
+        del vars(row)["cents"]
     return row
 
 
@@ -43,7 +46,7 @@ async def carried(ctx: clusterd.Context, script: File, tree: Directory, row: Row
     before = await ctx.call(concatenate, script, tree)
     await ctx.signal("go")
     seen = [(each.id, getattr(each, "cents", "unreadable")) for each in rows], script.get("mode")
-    if seen != ([(1, "unreadable"), (2, "unreadable"), (3, "unreadable")], "755"):
+    if seen != ([(1, CENTS), (2, CENTS), (3, CENTS)], "755"):
         raise clusterd.NonRetryableError(f"the replay has {seen}")
     return await ctx.call(concatenate, before, tree)
 

@@ -7,6 +7,8 @@ released=$compat/released/$release
 old_version=$((${release#0.} + 1)) # of its state machine
 # shellcheck disable=SC2034
 newest_version=$(sed -n 's/^#define MACHINE_VERSION //p' "$compat/../../src/records/version.h")
+# shellcheck disable=SC2034
+oldest_version=$(sed -n 's/^#define MACHINE_VERSION_OLDEST //p' "$compat/../../src/records/version.h")
 since() { [ "${release#0.}" -ge "${1#0.}" ]; } # RELEASE: whether the release under test is that one or a later one
 
 skip() {

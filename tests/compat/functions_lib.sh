@@ -66,7 +66,7 @@ are_waiting() { # SIGNAL COUNT
 wait_for() { until_true "$2 functions of each language wait for '$1'" are_waiting "$1" $(($2 * 2)); } # SIGNAL COUNT
 
 begin_functions() { # released|current
-	local language name
+	local language name said
 	start_workers "$1" first
 	until_true "the workers declare their functions" sql_is 2 "SELECT count(*) FROM process WHERE name LIKE '__Values'"
 	for language in "${languages[@]}"; do
@@ -76,7 +76,9 @@ begin_functions() { # released|current
 		start_function "$language" Failed '{"compensate": false}'
 		start_function "$language" Compensated '{"compensate": true}' Failed
 		signal "${language}Values" order '{"item": "rye", "color": "blue"}'
-		signal "${language}Operations" number '"not a number"' --key '{"id":1}'
+		# If the wait is already open and has a type, the cluster refuses this signal. Otherwise the function skips it.
+		said=$(ctl workflow signal "${language}Operations" number '"not a number"' --key '{"id":1}' 2>&1) ||
+			[[ $said == *"does not fit the wait"* ]] || fail "cannot send a signal of the wrong type: $said"
 		signal "${language}Operations" number 5 --key '{"id":1}'
 		for name in 1 2 3 4; do signal "${language}Signals" item $name; done
 	done

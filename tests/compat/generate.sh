@@ -57,5 +57,5 @@ cc -D_GNU_SOURCE -I"$source_dir/src" list_statements.c "$build"/src/{queries/lib
 stop_node
 
 for fixture in stored servers; do ../own_network bash generate_stored.sh "$release" "$source_dir" "$build" $fixture; done
-for subject in cluster pipelines outputs; do bash generate_$subject.sh "$release" "$CLUSTERD" "$CLUSTERCTL"; done
+for subject in cluster pipelines outputs namespaces; do bash generate_$subject.sh "$release" "$CLUSTERD" "$CLUSTERCTL"; done
 ../own_network bash tables.sh "$release" "$CLUSTERD" "$CLUSTERCTL" record

@@ -36,4 +36,4 @@ kill_workers
 of a snapshot save backup.db --with-files
 kill -STOP "${pid_of[@]}"
 pack_cluster outputs a backup.db{,.files}
-grep -qaF "\$unreadable" data.rows || fail "no value has a field that cannot be read"
+since 0.11 || grep -qaF "\$unreadable" data.rows || fail "no value has a field that cannot be read"

@@ -64,8 +64,8 @@ done
 "$CLUSTERCTL" --data-dir "$data" worker run -p Remote -- compat-gate --serve &
 until_true "the tasks run" sql_is 4 "SELECT count(*) FROM allocation a JOIN job ON job.id = a.job
 	WHERE a.state = 'running' AND name IN ('batch', 'service', 'triple')"
-until_true "the calls are in progress" sql_is 'Held 4,Held 3,Held 4,Step 2,Triple 7,Remote 4' \
-	"SELECT group_concat(process || ' ' || (args ->> 'n')) FROM pi_call WHERE kind = 'process' AND state = 'running'"
+until_true "the calls are in progress" sql_is 'Held 3,Held 4,Held 4,Remote 4,Step 2,Triple 7' "SELECT group_concat(call) FROM
+	(SELECT process || ' ' || (args ->> 'n') AS call FROM pi_call WHERE kind = 'process' AND state = 'running' ORDER BY 1)"
 if [ "$fixture" = stored ]; then
 	cc -I"$source_dir/src/client" refusals.c -o "$work/refusals" -L"$build/src/client" -lclusterd
 	LD_LIBRARY_PATH=$build/src/client "$work/refusals" "$data/clusterd.sock"

@@ -1,10 +1,6 @@
 /* Prints the SQL that the clusterctl of a release sends for an `app` token, for statements.c. generate.sh compiles it
  * with the release's sources. A line has a statement and its parameters, separated by tabs. */
-#if __has_include("queries/instance_statements.c")
 #include "queries/instance_statements.c" /* NOLINT(bugprone-suspicious-include): its tables are private */
-#else
-#include "wire/instance_statements.c" /* where release 0.5 has it */
-#endif
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -6,6 +6,7 @@
 # shellcheck source=/dev/null
 . "$compat/functions_lib.sh"
 patience=60
+! since 0.11 || export COMPAT_WHOLE_ROWS=1 # The SDKs now refuse to send a field that cannot be read.
 
 start_carriers() { # released|current NODE
 	install_sdks "$1"

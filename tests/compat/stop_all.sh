@@ -1,5 +1,5 @@
 #!/bin/bash
-# Upgrades three servers and an agent from a release before 0.10, by the procedure of docs/operations/upgrade.md. They are stopped
+# Upgrades three servers and an agent from a release before the last one, by the procedure of docs/operations/upgrade.md. They are stopped
 # under load, and nothing that was acknowledged may be lost. One server and the agent first return with the old release, and are refused.
 #   stop_all.sh RELEASE NEW_BUILD OLD_BUILD
 # shellcheck disable=SC2034,SC2154 # variables shared with the sourced files
@@ -57,7 +57,7 @@ open_gate
 for name in a b; do restart $name; done
 of a status --wait >/dev/null || fail "two servers do not become ready"
 of a kv put upgraded yes >/dev/null || fail "two servers accept no write"
-uses_version 11 || fail "the cluster does not behave like release 0.10"
+uses_version "$oldest_version" || fail "the cluster does not behave like the last release"
 
 echo "# nodes that were not upgraded"
 use "$old"

@@ -96,10 +96,10 @@ check_three_servers() {
 	place_volumes
 	start_server b
 	start_first
-	until_true "two servers raise the cluster to the version of release 0.10" uses_version 11
+	until_true "two servers raise the cluster to the version of the last release" uses_version "$oldest_version"
 	ctl setting set lost_after 2s >/dev/null || fail "two servers accept no write"
 	check_work_finishes "$work/data.rows" false
-	uses_version 11 || fail "the version has risen further without the third server"
+	uses_version "$oldest_version" || fail "the version has risen further without the third server"
 
 	start_server c
 	until_true "with the third, the cluster gets the newest version" uses_version "$newest_version"

@@ -22,13 +22,6 @@ for break in "$root/tests/compat/released/$release"/breaks/*; do patch --quiet -
 # Besides the programs, these scripts would run the release's tests of its SDKs, which `tools/check released` does.
 sed -i -E '/^node --test values|-m pytest .*sdk,safety/d; s/ (functions|code)\.test\.js//g' tests/sdk/{python,typescript,typescript_code}.sh
 
-# Today's SDK needs the Python of build/python, which is first in PATH, and builds without the package `wheel`.
-sed -i '/<!-- run: .*ln -s \/usr\/bin\/python3/d' docs/guides/values.md
-sed -i 's|:-/usr/bin/python3|:-python3|; s/, pytest, wheel/, pytest/' tests/sdk/*.sh
-
-# A worker that starts slowly would add a warning to the output that this page expects.
-sed -i 's/^\$ python3 isolated.py &$/&\n$ until clusterctl worker list | grep -q Render; do sleep 0.1; done/' docs/guides/workers.md
-
 mkdir c-examples
 for source in examples/c/*.c; do
 	"$cc" -I"$root/src/client" "$source" -o "c-examples/$(basename "$source" .c)" "$library" -Wl,-rpath,"$(dirname "$library")"

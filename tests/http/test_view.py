@@ -29,7 +29,7 @@ JOBS = {
     "web": f'type = service ports = ["http"] exec = ["sh", "-c", "echo $0; exec sleep 600", "{MARKER}"]',
     "nightly": f'type = periodic schedule = "0 0 1 1 *" exec = ["echo", "{MARKER}"]',
 }
-STATEMENTS = Path(__file__).parents[1] / "compat/released/0.10/personal_statements.txt"
+STATEMENTS = Path(__file__).with_name("public_statements.txt")
 USER = pwd.getpwuid(os.getuid()).pw_name
 
 
@@ -157,8 +157,8 @@ class View(NodeTest):
             for connection in connections:
                 connection.close()
 
-    def test_the_statements_of_release_0_10_give_the_same_rows(self) -> None:
-        """That release ran them on the real tables, as the administrator's connection still does."""
+    def test_the_views_give_the_same_rows_as_the_tables(self) -> None:
+        """The administrator's connection runs these statements on the real tables."""
         lines = STATEMENTS.read_text().splitlines()
         self.assertEqual(len(lines), 45)
         ids = json.dumps(list(self.jobs.values()))

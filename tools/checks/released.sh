@@ -1,5 +1,5 @@
 #!/bin/bash
-# The SDK, HTTP and command tests of release 0.10, against the programs, library and SDKs of this tree.
+# The SDK, HTTP and command tests of release 0.11, against the programs, library and SDKs of this tree.
 #   tools/checks/released.sh [CTEST OPTION...]    for example -R '^http/' or -LE long
 # The test typescript_callers compiles the release's TypeScript and JavaScript against today's SDK.
 # All must pass. An exception is a patch of one assertion, in tests/compat/released/exceptions. Its first line is one of
@@ -9,13 +9,14 @@
 # A test that is largely about something removed has a line "tests: NAME" in the release's removed.txt.
 # The patches in its directory breaks come first. They make the changes that CHANGELOG.md asks of a user.
 # From the release, only the helper programs of the
-# selected tests are built, unless the build directory in CLUSTERD_BUILD_0_10 has them.
+# selected tests are built, unless the build directory in CLUSTERD_BUILD_0_11 has them.
 . "$(dirname "$0")/../build_lib.sh"
 
-commit=4c2ff201af19692556f42860ecdcc59acea81658
+commit=f55b750c14893bb9c4b504ef973bd8c3964cd0e9
 shopt -s nullglob
 exceptions=(tests/compat/released/exceptions/*)
-place=$PWD/build/released-tests-${commit:0:8} new=$PWD/build/dev
+place=$PWD/build/released-tests-${commit:0:8} preset=${CLUSTERD_TEST_PRESET:-dev}
+new=$PWD/build/$preset
 source=$place/source old=$place/helpers patched=$place/patched tree=$place/tree
 product=(src sdk packaging tools docs/reference package.json package-lock.json)
 programs='src/daemon/clusterd|tools/clusterctl/clusterctl|src/lib/clusterd/extensions/store.so'
@@ -34,8 +35,7 @@ fi
 # The tests find the SDKs by relative paths, so they run in a copy of the release that has today's product.
 rm -rf "$patched" "$tree"
 cp -a "$source" "$patched"
-rm -rf "$patched/node_modules" # An earlier run has installed them.
-for change in tests/compat/released/0.10/breaks/* "${exceptions[@]}"; do
+for change in tests/compat/released/0.11/breaks/* "${exceptions[@]}"; do
 	patch --quiet --force --fuzz 0 -d "$patched" -p 1 <"$change"
 done
 cp -a "$patched" "$tree"
@@ -45,33 +45,28 @@ cp -a --parents "${product[@]}" "$tree"
 git init --quiet "$tree"
 git rev-parse --path-format=absolute --git-path objects >"$tree/.git/objects/info/alternates"
 tools/bootstrap --python --node
-# Today's SDK needs the Python of build/python, which is first in PATH, and builds without the package `wheel`.
-grep -rlF /usr/bin/python3 "$tree"/tests/{sdk,http} | xargs sed -i 's|/usr/bin/python3|python3|; s/, pytest, wheel/, pytest/'
 ! hash micromamba 2>/dev/null || need_compose # for cluster/compose_rebuild
 ln -s "$PWD"/{build,node_modules} "$tree"
-# The release's programs keep the libraries that they were written for, such as Zod 3 and Express 4.
-[ -f "$source/node_modules/.package-lock.json" ] || quietly "$place/build.log" "$source/tools/npm-install"
-echo "ln -sfn '$source'/node_modules/{@opentelemetry,express,zod} node_modules/" >>"$tree/tests/sdk/typescript_lib.sh"
 # The included file labels the long tests, and applies CLUSTERD_TEST_SLOWNESS.
 printf '%s\n' "include(\"$old/tests/each_test.cmake\")" 'subdirs(tests/cluster tests/http tests/sdk)' \
 	"add_test(typescript_callers node \"$PWD/tests/compat/typescript_callers.js\" \"$patched\" \"$PWD\")" |
 	tee "$old/CTestTestfile.cmake" >"$tree/CTestTestfile.cmake"
 for list in tests/{cluster,http,sdk}/CTestTestfile.cmake; do
-	sed -E "s#/usr/bin/python3#python3#; s#$source#$tree#g; s#$old(/($programs))?\"#$new\\1\"#g" "$old/$list" >"$tree/$list"
+	sed -E "s#$source#$tree#g; s#$old(/($programs))?\"#$new\\1\"#g" "$old/$list" >"$tree/$list"
 done
 
 ! once || set -- -LE long "$@"
-gone=$(sed -n 's/^tests: /|/p' tests/compat/released/0.10/removed.txt | tr -d '\n')
+gone=$(sed -n 's/^tests: /|/p' tests/compat/released/0.11/removed.txt | tr -d '\n')
 selection=(-E "^(bench/.*$gone)\$" "$@")
 needed=$("$source/tools/test-targets" "$old" "${selection[@]}")
 ours=(clusterd clusterctl libclusterd) helpers=()
 for target in $needed; do
 	case $target in tests/* | examples/* | tools/bench/clusterd-bench)
-		if [ -f "${CLUSTERD_BUILD_0_10:-/nonexistent}/$target" ]; then cp "$CLUSTERD_BUILD_0_10/$target" "$old/$target"; else helpers+=("$target"); fi ;;
+		if [ -f "${CLUSTERD_BUILD_0_11:-/nonexistent}/$target" ]; then cp "$CLUSTERD_BUILD_0_11/$target" "$old/$target"; else helpers+=("$target"); fi ;;
 	*) ours+=("$target") ;;
 	esac
 done
-build dev "${ours[@]}"
+build "$preset" "${ours[@]}"
 ln -sf "$new/src/daemon/clusterd" "$old/tools/bench/" # where clusterd-bench looks for it
 [ ${#helpers[@]} = 0 ] || quietly "$place/build.log" ninja -C "$old" -j "$jobs" "${helpers[@]}"
 

@@ -7,7 +7,7 @@
 #   CLUSTERD_SYSTEMD_PARTS   the parts to run (default: all)
 #   CLUSTERD_PACKAGE         a package to test instead of building one; tests/systemd/make_package.sh makes one from any build
 #                            `clouds` and `apparmor` also need the self-contained package beside it
-#   CLUSTERD_BUILD_0_10      a build of release 0.10, and likewise for 0.5 and 0.6; see tools/released-build
+#   CLUSTERD_BUILD_0_11      a build of release 0.11, and likewise for 0.5 and 0.6; see tools/released-build
 . "$(dirname "$0")/../build_lib.sh"
 
 work=build/systemd
@@ -89,7 +89,7 @@ check_recovery() {
 
 check_machines() {
 	need_machine
-	tests/systemd/make_package.sh "$(tools/released-build 0.10)" "$work/old.deb"
+	tests/systemd/make_package.sh "$(tools/released-build 0.11)" "$work/old.deb"
 	timeout 3600 tests/systemd/machines.sh "$root" "$work/old.deb" "$package"
 }
 

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2034,SC2154 # variables shared with tools/bench/compare
-# Workflows and key writes of this build: against release 0.10, against another build, and on three nodes against one.
+# Workflows and key writes of this build: against release 0.11, against another build, and on three nodes against one.
 
 bench() { # RATE_KEY CPU_KEY OPTION...
 	"$build/tools/bench/clusterd-bench" --node "$CLUSTERD" --seconds "$seconds" -o json "${@:3}" >bench.json 2>bench.log ||

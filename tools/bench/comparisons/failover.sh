@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2154 # variables shared with tools/bench/compare
-# The time from `kill -9` of the leader until a client's next put succeeds, against release 0.10.
+# The time from `kill -9` of the leader until a client's next put succeeds, against release 0.11.
 
 measure_failover() { # build|release: the median of nine crashes, with this build's client for both
 	env -u CLUSTERD_NAMESPACES FAILOVER_CLIENT="$build/tools/bench/clusterd-failover" \

@@ -26,7 +26,7 @@ start_postgres() {
 	wait_for "PostgreSQL accepts connections" "$postgres_bin/pg_isready" -h 127.0.0.1 -U bench -d postgres
 }
 
-start_python_worker() { # [sdk-0.10|fast] [GC_THRESHOLD]
+start_python_worker() { # [sdk-0.11|fast] [GC_THRESHOLD]
 	PYTHONPATH=$(python_sdk "$@") GC_THRESHOLD=${2:-} "${client_host[@]}" python3 "$programs/clusterd_function.py" >>node.log 2>&1 &
 }
 
@@ -52,13 +52,13 @@ start_restate() { # mjs|py default|tuned
 	wait_for "Restate accepts the service" restate_accepts
 }
 
-start_http() { # clusterd|fast|sdk-0.10|restate|dbos mjs|py [SETTINGS]: sets url. The worker is the last process that it starts.
+start_http() { # clusterd|fast|sdk-0.11|restate|dbos mjs|py [SETTINGS]: sets url. The worker is the last process that it starts.
 	export TOKEN=none
 	url=http://127.0.0.1:8080/Three/run
 	case $1 in
 	restate) start_restate "${@:2}" ;;
 	dbos) start_dbos "${@:2}" ;;
-	clusterd | fast | sdk-0.10)
+	clusterd | fast | sdk-0.11)
 		use_build build
 		start_node
 		export CLUSTERD_DATA_DIR=$data

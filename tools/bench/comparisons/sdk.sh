@@ -1,10 +1,10 @@
 # shellcheck shell=bash disable=SC2034,SC2154 # variables shared with tools/bench/compare
-# The CPU time of a worker with this tree's SDK against that with the SDK of release 0.10. Both use this build's node.
+# The CPU time of a worker with this tree's SDK against that with the SDK of release 0.11. Both use this build's node.
 # The same with and without msgspec.
 
-python_sdk() { # sdk-0.10|fast|ANOTHER_SYSTEM: prints the search path
+python_sdk() { # sdk-0.11|fast|ANOTHER_SYSTEM: prints the search path
 	case ${1:-} in
-	sdk-0.10) echo "$results/0.10/sdk/python" ;;
+	sdk-0.11) echo "$results/0.11/sdk/python" ;;
 	fast) echo "$root/sdk/python" ;;
 	*)
 		mkdir -p "$results/plain" && echo 'raise ModuleNotFoundError' >"$results/plain/msgspec.py"
@@ -13,27 +13,27 @@ python_sdk() { # sdk-0.10|fast|ANOTHER_SYSTEM: prints the search path
 	esac
 }
 
-node_programs() { # sdk-0.10|ANOTHER_SYSTEM: prints the directory in which the programs import that SDK
-	[ "$1" = sdk-0.10 ] && echo "$results/0.10/programs" || echo "$programs"
+node_programs() { # sdk-0.11|ANOTHER_SYSTEM: prints the directory in which the programs import that SDK
+	[ "$1" = sdk-0.11 ] && echo "$results/0.11/programs" || echo "$programs"
 }
 
 has_released_sdks() {
-	mkdir -p "$results/0.10"
-	git -C "$root" archive 4c2ff201af19692556f42860ecdcc59acea81658 sdk | tar -x -C "$results/0.10" ||
-		{ echo "Skipping the SDKs of 0.10: the git history lacks that release" && return 1; }
+	mkdir -p "$results/0.11"
+	git -C "$root" archive f55b750c14893bb9c4b504ef973bd8c3964cd0e9 sdk | tar -x -C "$results/0.11" ||
+		{ echo "Skipping the SDKs of 0.11: the git history lacks that release" && return 1; }
 }
 
 sdk_ratios() { # LANGUAGE py|mjs
-	ratios_with_values "SDK of 0.10, $1: worker's microseconds for a function" worker "http "{clusterd,sdk-0.10}" $2"
+	ratios_with_values "SDK of 0.11, $1: worker's microseconds for a function" worker "http "{clusterd,sdk-0.11}" $2"
 }
 
 plan_sdk() { prepare_programs sdk python3 && has_released_sdks && sdk_ratios Python py; }
 
 plan_sdk-typescript() {
 	prepare_node sdk-typescript && has_released_sdks || return
-	ln -sfn "$root/node_modules" "$results/0.10/node_modules"
-	cp -r "$programs" "$results/0.10/programs"
-	build_typescript_sdk "$results/0.10" "$results/0.10/programs"
+	ln -sfn "$root/node_modules" "$results/0.11/node_modules"
+	cp -r "$programs" "$results/0.11/programs"
+	build_typescript_sdk "$results/0.11" "$results/0.11/programs"
 	sdk_ratios TypeScript mjs
 }
 
