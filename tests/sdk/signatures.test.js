@@ -165,13 +165,6 @@ test("a call with a mistake still works, and warns once", async (t) => {
   ]);
 });
 
-test("retry takes the index of an array for no options", async (t) => {
-  const client = new sdk.Client({ urls: "http://127.0.0.1:1", token: "unused" });
-  const write = t.mock.method(client.transport, "write", async () => ({})).mock;
-  await Promise.all([7, 8].map(client.retry, client));
-  assert.equal(write.callCount(), 2);
-});
-
 test("a callback of an array, an undefined argument and a subclass of an error cause no warning", async (t) => {
   const printed = capture(t);
   const main = async (ctx) => (["a", "b"].forEach(ctx.stream("s").write), ctx.sleep(1, undefined));

@@ -67,8 +67,7 @@ def prepare_run(execution: Execution, operation: Operation[Any], call: Call) -> 
 def _encode_result(execution: Execution, operation: Operation[Any], kept: list[bytes], value: Any) -> bytes:
     """Adds the value's text to `kept` if it can, which spares the cluster the outcome's JSON."""
     if operation.hint is not Any:
-        packed = pack_result(value, operation.hint)
-        return encode_value(packed.data) if execution.is_cluster_old else encode_packed(packed)
+        return encode_packed(pack_result(value, operation.hint))
     if type(value) in NUMBERS:
         return encode(value)
     kept.append(encode_plain(value) or encode_value(pack_exact(value, execution.definition.scope, "the result")))
@@ -166,7 +165,6 @@ class Workflows:
             if "lineage" not in execution.origin:
                 execution.origin = {**origin_of(assignment), **execution.origin}
             execution.log, execution.origin["retried"] = call.log, activation.get("retried")
-            execution.origin["is_old"] = "version" not in activation
             while outcomes and outcomes[-1]["seq"] > activation["until"]:
                 outcomes.pop()
             await job.deliver(execution, outcomes or [])

@@ -104,7 +104,7 @@ class Closing:
                 return execution.fail(error)
         for ref in sorted(refused_sends):  # The cluster reports their signals as unhandled.
             execution.tell("cancel", {"ref": ref})
-        for each in () if execution.is_cluster_old else execution.open.values():
+        for each in execution.open.values():
             if each.op == "start" and each.works and self._abandons(execution, each):
                 execution.tell("cancel", {"ref": each.ref, "dropped": True})
         execution.end(self.op, self._members, self._text)
@@ -132,9 +132,6 @@ def failure_members(execution: Execution, error: BaseException) -> dict[str, Any
     unread = [ref for ref, wait in execution.taken.items() if wait.request is None]
     if unread := unread + execution.withheld:
         more = {**more, "unread": unread}
-    if execution.is_cluster_old:
-        is_settled = getattr(error, retrying.FAILED_AT, execution.seq + 1) <= execution.settled
-        more = {"compensated": more["compensated"] or is_settled}
     return {**describe(error), "settled": execution.settled, **more, **failures.members_of(error)}
 
 
@@ -158,7 +155,7 @@ def release_signals(execution: Execution, op: str) -> None:
     """Tells the cluster which signals the function has not read. It keeps those of a failed instance by itself."""
     for wait in [each for each in execution.taken.values() if each.observed]:
         wait.leave_unread()
-    for task, (ref, _) in () if execution.is_cluster_old else execution.loop.carriers.items():
+    for task, (ref, _) in execution.loop.carriers.items():
         if task.has_value():
             execution.tell("unread", {"ref": ref, "dropped": True})
     if op == "restart":

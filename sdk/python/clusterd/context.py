@@ -138,7 +138,7 @@ class Context:
     def _invoke(self, op: str, target: Target, **members: Any) -> Any:
         if target.definition is not None:
             self._execution.invoked[target.name] = target.definition
-        members.update(self._execution.members_of(target.arguments, "args"))
+        members.update(target.arguments.members("args"))
         return self._issue(op, target.name, target.result, **members)
 
     @overload
@@ -415,9 +415,7 @@ class Context:
         return self._issue("signal", name, type, **members)
 
     def _type_members(self, hint: Any) -> dict[str, Any]:
-        shown = None if hint is Any else describe_hint(hint)[:256]
-        accepts = None if hint is Any or self._execution.is_cluster_old else signal_type(hint)
-        return {"value_type": shown, "accepts": accepts}
+        return {} if hint is Any else {"value_type": describe_hint(hint)[:256], "accepts": signal_type(hint)}
 
     @overload
     def signals(
@@ -519,8 +517,7 @@ class Context:
                            lambda _: refuses(self._execution, op, name))
         if target.definition is not None:
             self._execution.invoked[target.name] = target.definition
-        arguments = self._execution.members_of(target.arguments, "args")
-        return {"instance_key": key_for_start(instance), "workflow": target.name, **arguments}
+        return {"instance_key": key_for_start(instance), "workflow": target.name, **target.arguments.members("args")}
 
     def send(
         self, instance: Instance, name: str, value: Any = None, *, key: Any = None, start: Start | None = None,

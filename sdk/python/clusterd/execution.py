@@ -151,11 +151,6 @@ class Execution:
         return (self._rehearsal or self)._stretch
 
     @property
-    def is_cluster_old(self) -> bool:
-        """Whether it has a server of release 0.10."""
-        return bool(self.origin.get("is_old"))
-
-    @property
     def replaying(self) -> bool:
         return self.seq <= self.after or self.ended or self.is_trial
 
@@ -389,7 +384,7 @@ class Execution:
         try:
             checks = self.definition.has_result_limits
             packed = pack_result(result, hint) if checks else pack(result, "the result", Any if hint is NONE else hint)
-            members = self.members_of(packed)
+            members = packed.members()
             types = b',"types":%b' % encode(members["types"]) if "types" in members else b""
             return members, b'{"op":"return","value":%b%b}' % (encode_value(packed.data), types)
         except (TypeError, ValueError, RecursionError) as error:
@@ -401,7 +396,7 @@ class Execution:
             return
         # Failing cancels what is open anyway, and a retry can undo that.
         self.commands = [each for each in self.commands if each.op != "cancel" or each.seq <= self.settled]
-        verdict = {"rejected": True} if rejects and not self.is_cluster_old else {}
+        verdict = {"rejected": True} if rejects else {}
         self.end("fail", {**closing.failure_members(self, error), **verdict})
 
     def _finish(self, op: str, members: Mapping[str, Any], text: bytes = b"") -> None:
@@ -480,9 +475,6 @@ class Execution:
 
     def start_timer(self, seconds: float) -> Operation[Any]:
         return self.issue("sleep", "sleep", {"ms": milliseconds(seconds)})
-
-    def members_of(self, packed: Packed, name: str = "value") -> dict[str, Any]:
-        return {name: packed.data} if self.is_cluster_old else packed.members(name)
 
     def ahead(self) -> tuple[list[str], tuple[str, str] | None]:
         """Returns the names of the optional operations that the journal has next, and the operation after them."""
@@ -583,7 +575,7 @@ class Execution:
         self.check_caller()
         if not self.ended and not self._cancel_comes:
             encode_value(arguments.data)
-            self._finish("restart", self.members_of(arguments, "args"))
+            self._finish("restart", arguments.members("args"))
         return self.loop.create_future()
 
     def _position_of_change(self, name: str) -> int:

@@ -159,11 +159,7 @@ class Wait(Operation[T]):
         if self.is_flag and self.observed:
             self._hand_over()
         if execution.taken.pop(self.ref, None):
-            if execution.is_cluster_old:
-                execution.warn(f"the signal {self.name} was taken by a wait that the function has not read")
-                execution.reply(self.request, {"error": "the workflow stopped waiting for it", "type": "NoReply"})
-            else:
-                execution.tell("unread", {"ref": self.ref})
+            execution.tell("unread", {"ref": self.ref})
 
     def give_back(self) -> None:
         """Returns its signal to the queue. The journal loses the outcome, so it ends cancelled, as in a replay."""
@@ -234,7 +230,7 @@ class Child(Pending[T]):
 def message(execution: Execution, op: str, name: str, value: Any) -> dict[str, Any]:
     """Returns the members for the value of a signal or a request."""
     where = f"the {'signal' if op == 'send' else 'request'} {name}"
-    return execution.members_of(pack(value, where, Any, refuses(execution, op, name)))
+    return pack(value, where, Any, refuses(execution, op, name)).members()
 
 
 def ask(

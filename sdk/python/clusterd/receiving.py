@@ -28,8 +28,7 @@ def resolve(execution: Execution, wait: Wait[Any], outcome: Mapping[str, Any]) -
         value = _batch(execution, wait, outcome["entries"])
         wait.is_flag = not value
     elif (value := _decode(execution, wait, name, outcome)) is DROPPED:
-        may_report = bool(wait.name) or not execution.is_cluster_old
-        return execution.wait_again(wait, may_report and "request" not in outcome)
+        return execution.wait_again(wait, "request" not in outcome)
     else:
         wait.request = outcome.get("request")
         wait.is_flag = outcome.get("value") is None and not wait.replies

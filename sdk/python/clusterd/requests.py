@@ -39,7 +39,7 @@ class Request(Generic[T]):
             TypeError: The value has no JSON form, or would arrive changed.
             Error: The request has been replied to or refused already.
         """
-        self._answer(self._execution.members_of(pack(value, "the reply", Any, refuses(self._execution))))
+        self._answer(pack(value, "the reply", Any, refuses(self._execution)).members())
 
     def refuse(self, message: str, details: Any = None) -> None:
         """Raises RequestError in the caller, with this message and these details. It raises as `reply` does."""

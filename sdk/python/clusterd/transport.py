@@ -348,7 +348,7 @@ class Transport:
         return Transport, (urls, self.token, self.retry_for, self._context, directory, self._cluster, self.namespace)
 
     def target(self, node: Node, path: str) -> str:
-        """Returns the path to send. A node that knows no namespaces has no such route, so it cannot use `default`."""
+        """Returns the path to send."""
         return node.prefix + (f"/ns/{self.namespace}" if self.namespace else "") + protect_path(path)
 
     def introduce(self, definition: Any) -> None:

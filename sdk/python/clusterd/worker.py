@@ -367,9 +367,8 @@ class Worker:
     def run(self) -> None:
         """Declares the workflows and steps, and serves until `stop` or, on the main thread, SIGTERM or SIGINT.
 
-        It outlasts any unavailability of the cluster, and serves only processes until all servers are new enough for
-        the rest. It returns at once in a child process that multiprocessing has spawned and that is only importing the
-        main module.
+        It outlasts any unavailability of the cluster. It returns at once in a child process that multiprocessing has
+        spawned and that is only importing the main module.
 
         Raises:
             APIError: The token is invalid or may not work, or a declaration was refused.

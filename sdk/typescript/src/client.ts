@@ -587,8 +587,7 @@ export class Client extends Transfers {
    * Continues a failed instance from the calls that failed.
    * @throws ApiError "conflict" if it has not failed or, without `force`, if it has handled its failure.
    */
-  async retry(instance: InstanceId, options: { force?: boolean } | number = {}): Promise<void> {
-    if (typeof options === "number") options = {}; // In `ids.map(client.retry, client)`, this is the index.
+  async retry(instance: InstanceId, options: { force?: boolean } = {}): Promise<void> {
     checkOptions("retry()", options, ["force"]);
     await this.#post(route`/v1/instances/${idOf(instance)}/retry`, { force: options.force });
   }

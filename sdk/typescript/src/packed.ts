@@ -15,10 +15,10 @@ export function split(packed: Packed): [json: string, types?: string] {
   return end < 0 ? [packed] : [packed.slice(0, end), packed.slice(end + 1)];
 }
 
-/** The members of a message, as JSON. A cluster with a server of release 0.10 takes no types. */
-export function membersOf(name: Name, packed: Packed, isClusterOld = false): string {
+/** The members of a message, as JSON. */
+export function membersOf(name: Name, packed: Packed): string {
   const [json, types] = split(packed);
-  return `"${name}":${json}${types && !isClusterOld ? `,"${typesName(name)}":${types}` : ""}`;
+  return `"${name}":${json}${types ? `,"${typesName(name)}":${types}` : ""}`;
 }
 
 export function messageOf(name: Name, packed: Packed): Record<string, unknown> {

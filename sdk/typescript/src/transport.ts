@@ -198,7 +198,7 @@ function failureOf(error: NodeJS.ErrnoException): Error {
 
 /** Requests go to one node until it fails, its monitor finds that it cannot serve, or another is found to lead. */
 export class Transport {
-  /** It precedes each path. A node that knows no namespaces has no such route, so it cannot use `default`. */
+  /** It precedes each path. */
   namespacePath = "";
   leader?: Node; // The node that led at the last check, unless it has failed since.
   coder!: Coder; // The client sets it.

@@ -423,8 +423,7 @@ export class Worker {
   }
 
   /**
-   * Serves calls until `stop` is called, or until SIGTERM or SIGINT. It waits for as long as no node is available,
-   * and serves only processes until all servers are new enough for the rest.
+   * Serves calls until `stop` is called, or until SIGTERM or SIGINT. It waits for as long as no node is available.
    * @throws ApiError if the cluster refuses the token or a declaration.
    */
   async run(): Promise<void> {

@@ -97,7 +97,7 @@ export class Closing {
   /** Has the cluster report the children that the end cancels, although the function has not given them up. */
   #dropChildren(): void {
     const { execution } = this;
-    for (const [ref, { op, isDetached, branch }] of execution.origin.isOld ? [] : this.open) {
+    for (const [ref, { op, isDetached, branch }] of this.open) {
       if (op !== "start" || isDetached || execution.failures.dismissed.has(ref)) continue;
       const isCleanUp = ancestry(branch).some((one) => one.cancellation);
       if (isCleanUp || !execution.children?.get(ref)?.hasLost)
@@ -145,7 +145,7 @@ export class Closing {
     if (this.#error && !this.#doubtful) errors.push(this.#error);
     // The cluster reports the signals of these sends as unhandled.
     execution.commands.splice(endsFrom, 0, ...sends.map((ref) => ({ text: `{"op":"cancel","ref":${ref}}` })));
-    for (const name of execution.origin.isOld ? [] : new Set(this.#doubtful?.values()))
+    for (const name of new Set(this.#doubtful?.values()))
       execution.commands.splice(endsFrom, 0, { text: JSON.stringify({ op: "cancel", name, dropped: true }) });
     if (errors.length === 0) return;
     [execution.commands.length, execution.over] = [endsFrom, false];

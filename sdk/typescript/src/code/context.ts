@@ -431,7 +431,7 @@ export class Context<Args = object> {
         } catch (error) {
           this.log(`ignored a signal: ${describe(error).message}`);
           received.refuseAsInvalid(error);
-          isDropped = !received.hasCaller && !(several && this.#execution.origin.isOld);
+          isDropped = !received.hasCaller;
         }
         wait = issue(
           limitMs && Math.max(1, startedMs + limitMs - this.#execution.timeMs),

@@ -319,7 +319,7 @@ export class Execution {
       const result = await through(middleware, "workflow", ctx, schema ? checked : () => body(ctx, args as never));
       if (!this.#isAlive()) return;
       if (this.own) this.own.result = result;
-      const members = membersOf("value", pack(result, "the workflow's result"), this.origin.isOld);
+      const members = membersOf("value", pack(result, "the workflow's result"));
       const end = () => this.#end(`{"op":"return",${members}}`, "returns", { state: "completed" });
       // It may return without awaiting its restart.
       (this.closing ??= new Closing(this, this.#open, "return", end)).reject = undefined;
@@ -509,10 +509,7 @@ export class Execution {
     const caught = retry.failures.length === 0 ? this.#failures?.caughtBefore(thrown, this.#settled) : undefined;
     const command = { op: "fail", error, type, traceback: hasStack ? traceback : "", settled: this.#settled };
     this.#end(
-      JSON.stringify({
-        ...command,
-        ...(this.origin.isOld ? { compensated: retry.compensated } : { ...retry, caught, rejected: this.#rejected }),
-      }),
+      JSON.stringify({ ...command, ...retry, caught, rejected: this.#rejected }),
       `throws ${type}: ${error}`,
       { state: "failed", error },
       extras,

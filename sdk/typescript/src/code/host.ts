@@ -39,7 +39,6 @@ interface Activation {
   /** Set in a trial after a retry or a forced move. */
   forced?: boolean;
   retried?: number;
-  version?: number;
   /** Set if the free slots are for calls that wait in the cluster. */
   queue_runs?: boolean;
 }
@@ -254,13 +253,12 @@ export class Host {
   }
 
   /** Gives the function its outcomes, and then goes on with #activate. */
-  #catchUp(serving: Serving, { after, until, token, entries, retried, version }: Activation): void {
+  #catchUp(serving: Serving, { after, until, token, entries, retried }: Activation): void {
     const { assignment } = serving;
     const cached = this.#cache.get(assignment.instance);
     const known = token && cached?.token === token ? cached : undefined;
     const execution = known?.execution ?? this.#newExecution(assignment);
     execution.origin.retried = retried;
-    execution.origin.isOld = version === undefined;
     execution.mayHoldBody = true;
     if (assignment.isPlain) for (const entry of entries ?? []) if (entry.type === "result") entry.isPlain = true;
     const activate = () => this.#activate(serving, execution);

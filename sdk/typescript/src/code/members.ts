@@ -40,7 +40,7 @@ export function valueMembers(
   const packed = pack(value, what, () => execution.refuses(operation));
   if (name === "args" && packed[0] !== "{")
     throw new TypeError("the arguments must be an object with a member for each parameter");
-  return `,${membersOf(name, packed, execution.origin.isOld)}`;
+  return `,${membersOf(name, packed)}`;
 }
 
 /** A member of a command, or nothing if it has no value. */

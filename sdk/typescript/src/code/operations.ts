@@ -14,8 +14,6 @@ export interface Origin {
   no_function?: boolean;
   /** How often the instance has been retried. Only an activation says it. */
   retried?: number;
-  /** Set if the cluster has a server of release 0.10. */
-  isOld?: boolean;
 }
 
 export interface Command {

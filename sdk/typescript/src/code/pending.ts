@@ -152,11 +152,10 @@ export class Unread {
   giveBack(execution: Execution, isEnd: boolean): void {
     for (const ref of isEnd ? this.#taken.keys() : this.#abandoned.splice(0)) {
       if (this.#taken.get(ref)?.readers || !this.#taken.delete(ref) || execution.isAnswered) continue;
-      if (execution.origin.isOld) execution.warn("a wait has taken a signal that the function has not read");
-      else execution.commands.push({ text: `{"op":"unread","ref":${ref}}` });
+      execution.commands.push({ text: `{"op":"unread","ref":${ref}}` });
     }
     // Code has seen these signals, and may have handled them, so they are reported instead.
-    for (const [ref, carriers] of isEnd && !execution.origin.isOld ? this.#carriers : [])
+    for (const [ref, carriers] of isEnd ? this.#carriers : [])
       if (!carriers.some((one) => one.readers))
         execution.commands.push({ text: `{"op":"unread","ref":${ref},"dropped":true}` });
   }
