@@ -144,7 +144,7 @@ for (const cache of [0, 100])
   });
 
 test("a tag is noticed however it is spelled", async () => {
-  const fresh = (text) => import(`./node_modules/clusterd/dist/esm/values.js?${encodeURIComponent(text)}`);
+  const fresh = (text) => import(`./node_modules/clusterd/dist/values.js?${encodeURIComponent(text)}`);
   for (const key of ["$encoded", "\\u0024encoded", "$enc\\u006Fded"]) {
     const values = await fresh(key);
     values.decode('{"html":"\\u003cb\\u003e"}');

@@ -11,6 +11,25 @@ same "ES modules and CommonJS get the same classes" "$(node --input-type=module 
 	const require = createRequire(process.cwd() + "/");
 	console.log(Client === require("clusterd").Client && TestCluster === require("clusterd/testing").TestCluster);')" true
 
+mkdir commonjs
+echo '{"type": "commonjs"}' >commonjs/package.json
+cat >commonjs/main.ts <<'END'
+import { Worker } from "clusterd";
+import { TestCluster } from "clusterd/testing";
+const worker = new Worker();
+const double = worker.workflow("Double", async (_, { n }: { n: number }) => 2 * n);
+// @ts-expect-error: the declarations are found, so the result is a number
+new TestCluster(worker).run(double, { n: 21 }).then((result: string) => console.log(result));
+END
+# The last setting is the default of TypeScript 5 with commonjs. It ignores the member `exports` of a package.
+for settings in "tsc nodenext" "tsc node20" "tsc commonjs" "tsc6 commonjs --moduleResolution node10 --ignoreDeprecations 6.0"; do
+	# shellcheck disable=SC2086 # several options
+	tsc=${settings%% *} compile --module ${settings#* } commonjs/main.ts
+	has "$settings emits CommonJS" "$(cat commonjs/main.js)" 'require("clusterd")'
+	same "and that program runs without a warning" "$(node commonjs/main.js 2>&1)" 42
+	rm commonjs/main.js
+done
+
 start_cluster
 node --test values.test.js sdk.test.js || fail "node --test"
 

@@ -17,7 +17,7 @@ cp "$tests"/*.js "$tests"/*.flow "$tests"/typescript_types.ts .
 guide=$root/docs/guides/typescript.md
 extract_guide() { awk '/^```/ { file = sub(/.* file=/, "") ? $0 : ""; next } file != "" { print > file }' "$guide"; }
 
-compile() {
-	quietly "$root/node_modules/.bin/tsc" --strict --skipLibCheck --module nodenext --target es2025 --lib es2025 \
+compile() { # OPTION... FILE...; the variable tsc may name another compiler
+	quietly "$root/node_modules/.bin/${tsc:-tsc}" --strict --skipLibCheck --module nodenext --target es2025 --lib es2025 \
 		--typeRoots "$root/node_modules/@types" --types node "$@"
 }
