@@ -6,8 +6,6 @@
     python3 cart.py ann checkout
 """
 
-from __future__ import annotations
-
 import sys
 from dataclasses import dataclass
 from datetime import timedelta

@@ -7,8 +7,6 @@ The program is the worker and a small web server. The page holds no token: it re
 links for its buttons in the stream.
 """
 
-from __future__ import annotations
-
 import asyncio
 import http.server
 import json

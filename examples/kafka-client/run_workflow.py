@@ -1,7 +1,5 @@
 """Starts a workflow through Kafka, waits for it, and prints its result. It never connects to a node."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import sys

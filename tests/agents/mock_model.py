@@ -5,8 +5,6 @@ and then the final text. Each call of the model or of a tool has a label. A test
 Like some providers, it uses the same ids for tool calls in every turn.
 """
 
-from __future__ import annotations
-
 import collections
 import http.server
 import json

@@ -3,7 +3,6 @@
 
 Instructions are counted only with the toolchain that the budget names. The other counts are the same everywhere.
 """
-from __future__ import annotations
 
 import argparse
 import platform

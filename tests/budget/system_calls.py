@@ -4,7 +4,6 @@ On a busy machine, timers would expire and syncs would be slow enough to move to
 node's clock therefore runs 50 times slower, and the median task counts. Reading the clock is left out, because only
 some machines need a system call for it. So is rt_sigprocmask, which libfaketime calls for each reading.
 """
-from __future__ import annotations
 
 import re
 import shlex

@@ -4,7 +4,6 @@ The units of work run one after another, on a real node. A proxy counts the work
 directions. The Python worker also counts the calls of Python code, including asyncio's, and the objects in reference
 cycles. A busy machine can only add to a count, so the lowest of all units is taken.
 """
-from __future__ import annotations
 
 import argparse
 import contextlib

@@ -1,7 +1,5 @@
 """A node behind nginx with its default settings, and with those of examples/proxy. `tools/check proxy` runs this."""
 
-from __future__ import annotations
-
 import http.client
 import os
 import subprocess

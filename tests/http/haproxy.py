@@ -3,8 +3,6 @@
 `tools/check proxy` runs this file.
 """
 
-from __future__ import annotations
-
 import csv
 import socket
 import subprocess

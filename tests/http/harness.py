@@ -1,7 +1,5 @@
 """Starts real nodes for the HTTP tests, and checks every response against the node's OpenAPI document."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import os

@@ -4,8 +4,6 @@ Each class is a kind of heavy work, and gets a new cluster. Small work fails if 
 plus MARGIN. tools/checks/neighbours.sh provides the namespaces in which this mounts the nodes' disks.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -3,8 +3,6 @@
 As a program, `nginx.py PORT DIRECTORY` becomes an nginx with the PLAIN settings, and writes its URL to DIRECTORY/url.
 """
 
-from __future__ import annotations
-
 import atexit
 import os
 import socket

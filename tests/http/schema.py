@@ -1,7 +1,5 @@
 """Checks a response against the OpenAPI document. Unlike the document, it forbids what is not declared."""
 
-from __future__ import annotations
-
 from typing import Any, Iterator
 
 TYPES = {str: {"string"}, int: {"integer", "number"}, float: {"number"}, bool: {"boolean"}, dict: {"object"}}

@@ -1,7 +1,5 @@
 """Deploys shop_worker.py as a worker job, for the tests of builds."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import sys

@@ -3,8 +3,6 @@
 `tools/check http` installs them and runs this file.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import re

@@ -1,7 +1,5 @@
 """Runs publishers, subscribers and lock holders in the background, and reads what they have printed."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import tempfile

@@ -1,7 +1,5 @@
 """Tokens with roles and the audit table, on three servers and an agent, over HTTP and with clusterctl over TCP."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import os

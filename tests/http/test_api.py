@@ -1,7 +1,5 @@
 """Every route, against one node. The last test fails if the OpenAPI document has an operation that was not used."""
 
-from __future__ import annotations
-
 import fcntl
 import hashlib
 import io

@@ -1,7 +1,5 @@
 """Filters, counts and problems cover a backlog that is too long for the leader to list or to load."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """Which build an instance uses, the ways to move it, and the origin, logs, environment and reverts of builds."""
 
-from __future__ import annotations
-
 import sqlite3
 import subprocess
 import unittest

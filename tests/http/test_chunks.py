@@ -1,7 +1,5 @@
 """Streams of chunks: what a worker writes, and how clients read it, also while nodes and workers are lost."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import subprocess

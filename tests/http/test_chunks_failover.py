@@ -1,8 +1,6 @@
 """Streams that Python workers write, read through an agent and through the servers while a worker and the leader are
 killed."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """What clients are told when they cancel, signal, start and retry workflow functions, by HTTP and by clusterctl."""
 
-from __future__ import annotations
-
 import json
 import unittest
 from typing import Any

@@ -1,7 +1,5 @@
 """Three servers and an agent: any node takes any request, and a repeat is safe across a leader change."""
 
-from __future__ import annotations
-
 import unittest
 from typing import Any
 

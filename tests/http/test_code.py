@@ -1,7 +1,5 @@
 """Workflows that are functions in a worker, with a worker that speaks the protocol by hand."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

@@ -1,7 +1,5 @@
 """`clusterctl deploy`: the files that it chooses, the job that it writes, and `prepare`. Also `job prune`."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

@@ -1,7 +1,5 @@
 """What `deploy` reports, what stops with its job, the token of its steps, and what its old builds cost."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """The DNS server's sockets and its answers without a quorum. tests/cluster/jobs/dns.sh checks the records with dig."""
 
-from __future__ import annotations
-
 import select
 import socket
 import struct

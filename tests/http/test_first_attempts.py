@@ -1,7 +1,5 @@
 """What happens to an activation or a call before a worker has received it."""
 
-from __future__ import annotations
-
 import json
 import signal
 import unittest

@@ -1,7 +1,5 @@
 """Followers of all events share one reading of the history. Each must still get exactly its own events, in order."""
 
-from __future__ import annotations
-
 import json
 import time
 import unittest

@@ -1,7 +1,5 @@
 """What operators see of workflow functions: their schedules, their metrics and `workflow show`."""
 
-from __future__ import annotations
-
 import unittest
 from typing import Any
 

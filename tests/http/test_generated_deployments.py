@@ -4,8 +4,6 @@ Each instance must end with the result and the effects of one that ran on the sa
 SEEDS=FIRST-LAST chooses the seeds.
 """
 
-from __future__ import annotations
-
 import copy
 import os
 import random

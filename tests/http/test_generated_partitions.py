@@ -7,8 +7,6 @@ It also restarts keepers while they load, and kills elected services. No reader 
 must serve.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import signal

@@ -1,7 +1,5 @@
 """Which names a worker job with the setting `workflows` may declare."""
 
-from __future__ import annotations
-
 import unittest
 
 from harness import NodeTest, until

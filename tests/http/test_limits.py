@@ -1,8 +1,6 @@
 """Bad input and bad clients, sent to the leader of three nodes. Each is refused at its documented limit, memory stays
 bounded, and no election results. The cases that have to wait for a timeout run concurrently."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import re

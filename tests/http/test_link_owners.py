@@ -1,7 +1,5 @@
 """Links belong to one cluster and one token, and what they can cause is bounded."""
 
-from __future__ import annotations
-
 import html
 import json
 import re

@@ -1,7 +1,5 @@
 """Links, used through an agent: what each kind opens, when it ends, and that a reader never finds a usable one."""
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json

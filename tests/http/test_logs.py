@@ -1,7 +1,5 @@
 """`clusterctl logs` and GET /v1/logs. Each task runs the shell commands that the test writes to its pipe."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

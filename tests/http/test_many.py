@@ -1,7 +1,5 @@
 """Labels, the filter, bulk actions, forks, queue limits and activity, over HTTP and in clusterctl."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import re

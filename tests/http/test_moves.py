@@ -1,7 +1,5 @@
 """What keeps an instance on its build besides its journal: results that others await, queued signals and secrets."""
 
-from __future__ import annotations
-
 import shutil
 import unittest
 

@@ -1,7 +1,5 @@
 """clusterctl and the HTTP API resolve names and list things in the same way."""
 
-from __future__ import annotations
-
 import json
 import unittest
 from pathlib import Path

@@ -1,7 +1,5 @@
 """One user fills a pool of a node, and others are still served. unit/shared_pool tests the rules themselves."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import os

@@ -1,7 +1,5 @@
 """What a node does for the sake of reverse proxies, seen without one. behind_nginx.py has a real one."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import socket

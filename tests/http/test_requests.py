@@ -2,8 +2,6 @@
 
 tests/unit/coordinator/test_requests.c tests the rules of the state machine."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import unittest

@@ -1,8 +1,6 @@
 """A keyed function that ends after 100 ms without a request loses none that come at about that interval, while its
 Python workers and the leader are killed. CLUSTERD_TEST_REQUESTS is the number of requests."""
 
-from __future__ import annotations
-
 import os
 import random
 import subprocess

@@ -1,7 +1,5 @@
 """Tokens with a scope, on three servers and an agent, over HTTP and with clusterctl over TCP."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """In both modes of `service announce`, a caller gets the reply to its own request, or an error."""
 
-from __future__ import annotations
-
 import unittest
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Discovery for proxies and Prometheus, and the ways to see a service: its usage, metrics and merged output."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import unittest

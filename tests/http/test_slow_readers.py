@@ -1,7 +1,5 @@
 """A client that reads slowly or pauses gets its whole response, unless others need its connection."""
 
-from __future__ import annotations
-
 import http.client
 import resource
 import socket

@@ -1,7 +1,5 @@
 """A subscriber starts when it asked, and its output has every gap."""
 
-from __future__ import annotations
-
 import signal
 import time
 import unittest

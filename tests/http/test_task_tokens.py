@@ -1,8 +1,6 @@
 """Successors of retiring workers, and what an old build may start. Each task of these jobs only writes its token to a
 file, and the test speaks the worker's protocol with that token."""
 
-from __future__ import annotations
-
 import unittest
 import uuid
 from typing import Any

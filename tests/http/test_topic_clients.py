@@ -1,7 +1,5 @@
 """A failed producer does not end its stream, an ended partition reopens, and the catalog says who does what."""
 
-from __future__ import annotations
-
 import json
 import os
 import select

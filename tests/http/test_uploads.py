@@ -1,7 +1,5 @@
 """What every upload leaves out or keeps as a link, and who can read the uploads of `deploy` afterwards."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

@@ -1,7 +1,5 @@
 """`clusterctl top`, GET /v1/usage and the metrics of usage, with real tasks on an agent."""
 
-from __future__ import annotations
-
 import json
 import sys
 import unittest

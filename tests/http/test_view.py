@@ -1,7 +1,5 @@
 """The role `view` and personal tokens see names and states. They never get the marker that is in each value."""
 
-from __future__ import annotations
-
 import json
 import os
 import pwd

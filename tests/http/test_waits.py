@@ -1,7 +1,5 @@
 """Requests that wait have their own share of the connections, and many waits can be checked in one request."""
 
-from __future__ import annotations
-
 import resource
 import select
 import unittest

@@ -1,7 +1,5 @@
 """Builds of a worker job while nodes fail. CLUSTERD_TEST_STEP_SECONDS is the duration of the slow steps."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import threading

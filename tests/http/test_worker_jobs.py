@@ -1,7 +1,5 @@
 """Worker jobs on one node, with the Python SDK: their tasks' tokens, builds, moves, scaling and stops."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

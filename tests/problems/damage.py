@@ -6,8 +6,6 @@ It runs in network and mount namespaces of its own. DAMAGE is a pattern that sel
 is how long deployments, drains and scaling must pass without a notice.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -4,8 +4,6 @@ network and mount namespaces of its own.
     kinds_of_nodes.py SLOW_SYNC_LIBRARY WALL_SHIFT_LIBRARY
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

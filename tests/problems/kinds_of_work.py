@@ -1,7 +1,5 @@
 """Each kind of problem of workflows and jobs appears and clears in all five places."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Notices and the heartbeat reach a web server on loopback."""
 
-from __future__ import annotations
-
 import http.server
 import json
 import os

@@ -1,7 +1,5 @@
 """Reads the problems from the five places that show them, and runs a table of cases against all five."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import os

@@ -1,7 +1,5 @@
 """A healthy cluster under load has no problem, although work queues up, steps are retried and a service is updated."""
 
-from __future__ import annotations
-
 import time
 import unittest
 

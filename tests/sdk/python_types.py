@@ -99,6 +99,22 @@ async def tasks(ctx: clusterd.Context, client: clusterd.Client, other: clusterd.
     client.start(charge, order)  # wrong
 
 
+def pack(sizes: list[float]) -> bytes:
+    return b""
+
+
+@worker.workflow
+async def ship(ctx: clusterd.Context, sizes: list[float]) -> bytes:
+    await ctx.run("pack", pack, sizes, retry=1)  # wrong
+    return await ctx.run("pack", pack, sizes, retries=1)
+
+
+async def options(client: clusterd.Client, other: clusterd.AsyncClient) -> bytes:
+    client.start(ship, [1.5], timeout=5)  # wrong
+    await other.run(ship, [1.5], key=5)  # wrong
+    return client.run(ship, [1.5], timeout=5) + await other.run(ship, [1.5], key="a")
+
+
 def outputs(call: clusterd.Call) -> tuple[clusterd.File, clusterd.Directory, "clusterd.File | str", str]:
     file = call.output_file("a")
     print(call.output_file("a") + 1)  # wrong

@@ -1,7 +1,5 @@
 """The workflows and programs of test_applications.py. scenario_applications.js has the same ones."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

@@ -1,7 +1,5 @@
 """The workflows of test_accepted.py, which says what each action does. scenario_careless.js has the same ones."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time

@@ -16,8 +16,6 @@ catch     Its part, whose failure it notes and ignores.
 finally   Its first part, and in any case the second as in `catch`.
 """
 
-from __future__ import annotations
-
 import itertools
 import random
 from typing import Any

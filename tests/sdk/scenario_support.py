@@ -1,7 +1,5 @@
 """Starts and stops the worker of the SDK under test, whose command is in SCENARIO_WORKER."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import subprocess

@@ -5,8 +5,6 @@ KINDS, which may fail, and then does one of the USES with it. Meanwhile clients 
 Seeds are chosen as in test_generated.py.
 """
 
-from __future__ import annotations
-
 import contextlib
 import random
 import time

@@ -3,8 +3,10 @@
 import dataclasses
 import importlib
 import importlib.util
+import inspect
 import subprocess
 import sys
+import typing
 import uuid
 from typing import Annotated, Dict, List, Optional, TypedDict, Union
 
@@ -151,5 +153,17 @@ print(Simulation().start(main, Order(5)).result())
 """
 
 
-def test_an_annotation_may_name_a_class_further_down():
-    assert subprocess.check_output([sys.executable, "-c", LATER], text=True) == "15\n"
+@pytest.mark.parametrize("first_line", ["", "from __future__ import annotations"])
+def test_an_annotation_may_name_a_class_further_down(first_line):
+    assert subprocess.check_output([sys.executable, "-c", first_line + LATER], text=True) == "15\n"
+
+
+def test_the_public_annotations_of_the_sdk_can_be_evaluated():
+    """inspect.signature evaluates them, and frameworks call it on the classes and methods that a program gives them."""
+    for module in clusterd, *map(importlib.import_module, ["clusterd.postgres", "clusterd.testing"]):
+        for value in [getattr(module, name) for name in module.__all__]:
+            for function in filter(inspect.isfunction, [value, *dict(inspect.getmembers(value)).values()]):
+                for each in function, *typing.get_overloads(function):
+                    inspect.signature(each)
+            for kind in getattr(value, "__mro__", ()):
+                inspect.get_annotations(kind)

@@ -1,6 +1,6 @@
 """`ctx.signals` takes several signals in one operation. A node and the simulation must agree on that and on events."""
 
-from __future__ import annotations
+from __future__ import annotations  # A program may still have this import, which turns its annotations into text.
 
 import asyncio
 import contextlib

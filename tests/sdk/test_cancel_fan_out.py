@@ -1,7 +1,5 @@
 """A cancellation waits for the runs that have begun, and starts none of those that wait for a slot."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 

@@ -3,6 +3,7 @@
 import http.client
 import io
 
+import clusterd
 import pytest
 from clusterd.connection import HEAD_BYTES, Response
 
@@ -47,17 +48,22 @@ def test_a_response_is_read_as_by_the_standard_library(data, piece):
 @pytest.mark.parametrize("data", [WHOLE[0], WHOLE[-1]])
 def test_a_response_that_is_cut_anywhere_is_an_error(data):
     for size in range(len(data)):
-        with pytest.raises(http.client.HTTPException):
+        with pytest.raises(ConnectionError):
             Response(Socket(data[:size], 1000).recv, "GET").read()
 
 
 @pytest.mark.parametrize("data", [b"SSH-2.0\r\n\r\n", CHUNKED + b"-1\r\n", OK + b"Long: " + b"x" * 2 * HEAD_BYTES],
                          ids=["status", "chunk", "head"])
 def test_a_malformed_response_is_an_error(data):
-    with pytest.raises(http.client.HTTPException):
+    with pytest.raises(ConnectionError):
         Response(Socket(data, 1 << 16).recv, "GET").read()
 
 
 def test_bytes_after_the_body_prevent_reuse():
     response = Response(Socket(WHOLE[0] + b"more", 1000).recv, "GET")
     assert response.read() == b"hello" and not response.frees_connection
+
+
+def test_a_url_with_a_password_is_refused():
+    with pytest.raises(ValueError, match="^the URL of 127.0.0.1 has a user name"):
+        clusterd.Client("http://user:secret@127.0.0.1:1", "token")

@@ -1,7 +1,5 @@
 """Encrypted and large values. encoded_values.sh runs this file, with encoded_values.js as the other SDK."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import hashlib

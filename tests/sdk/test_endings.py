@@ -1,7 +1,5 @@
 """A return or restart settles what the function has begun, whether or not the function has awaited it."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from typing import Any

@@ -1,7 +1,5 @@
 """A function catches the NonRetryableError of a step by its class."""
 
-from __future__ import annotations
-
 import pickle
 import sys
 from typing import Any

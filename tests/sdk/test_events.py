@@ -1,6 +1,6 @@
 """Events reach failed instances and rolled-back code, and `limit_by` either finds its member or says why it cannot."""
 
-from __future__ import annotations
+from __future__ import annotations  # A program may still have this import, which turns its annotations into text.
 
 import contextlib
 import dataclasses

@@ -1,7 +1,5 @@
 """Files and directories in declarations, clients, steps, pool programs and simulations."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess
@@ -212,3 +210,10 @@ def test_the_mode_changes_no_signature():
     assert digests.digest(list[File]) == digests.digest(list[PlainFile])
     declared = clusterd.definitions.definition_of(labelled, "step").declaration()
     assert declared["result"] == {"record": [*PLAIN_FILE["record"], {"name": "label", "type": "text"}]}
+
+
+@pytest.mark.parametrize("first_line", ["", "from __future__ import annotations"])
+def test_a_field_of_the_program_that_is_named_mode_stays(first_line):
+    names = {"File": File, "TypedDict": TypedDict, "__name__": __name__}
+    exec(f"{first_line}\nclass Own(TypedDict): mode: str\nclass Labelled(File): label: str", names)
+    assert [files.is_file_mode(names[name], "mode") for name in ("Own", "Labelled")] == [False, True]

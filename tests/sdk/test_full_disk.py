@@ -1,7 +1,5 @@
 """A backlog fills a small disk. The node refuses more, stays up, and lets the backlog be drained or cancelled."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Property tests for every SDK, on a real node. SEED or SEEDS=FIRST-LAST chooses the seeds."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import random

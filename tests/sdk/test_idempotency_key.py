@@ -1,7 +1,5 @@
 """The idempotency key is the same in all attempts of a step, and differs between steps, forks and clusters."""
 
-from __future__ import annotations
-
 import hashlib
 import sys
 from pathlib import Path

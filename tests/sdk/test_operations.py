@@ -1,7 +1,5 @@
 """Compares the public names of both SDKs with operations.txt, so that neither can gain or lose one unnoticed."""
 
-from __future__ import annotations
-
 import inspect
 import os
 import re

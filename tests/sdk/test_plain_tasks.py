@@ -1,6 +1,6 @@
 """Plain tasks, starting many instances in one call, and debouncing."""
 
-from __future__ import annotations
+from __future__ import annotations  # A program may still have this import, which turns its annotations into text.
 
 import contextlib
 import dataclasses

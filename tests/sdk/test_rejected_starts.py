@@ -1,7 +1,5 @@
 """A start whose arguments only a validator rejects displaces no other. test_flow_control.c has the cluster's rules."""
 
-from __future__ import annotations
-
 from typing import Any, Iterator
 
 import clusterd

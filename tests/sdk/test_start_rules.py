@@ -4,8 +4,6 @@ The scenarios in scenario_rules.py cover both SDKs and crashes. The instances he
 test decides what runs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import datetime
 import inspect

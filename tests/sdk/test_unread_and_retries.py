@@ -1,6 +1,6 @@
 """A signal that a function has not read stays available, and a function can be retried after its bug is fixed."""
 
-from __future__ import annotations
+from __future__ import annotations  # A program may still have this import, which turns its annotations into text.
 
 import asyncio
 import dataclasses

@@ -1,7 +1,5 @@
 """Many waits of one client share its connections. WAITS sets their number."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

@@ -4,8 +4,6 @@ Every link and anchor must resolve, nothing may be loaded from another host, and
 last happens where GitHub is more lenient than MkDocs, such as for a list or a table without a blank line before it.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sys

@@ -6,8 +6,6 @@ Times are CPU time unless they say otherwise, so other load matters little. With
 drains the same backlog and runs the same workflows. With --redis, Celery puts the same tasks into a redis-server.
 """
 
-from __future__ import annotations
-
 import argparse
 import http.client
 import json

@@ -6,8 +6,6 @@ It starts its own node, and needs restic and free space for about four times the
 percentile more than doubles.
 """
 
-from __future__ import annotations
-
 import argparse
 import base64
 import os

@@ -5,8 +5,6 @@
 It starts its own node, and limits restic to 1 MiB/s. The exit code is 1 if the service is down for 5 s or more.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import shutil

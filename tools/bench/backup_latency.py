@@ -7,8 +7,6 @@ between. TMPDIR chooses the disk, which needs four times the catalog's size and 
 ratio is over 2.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import statistics

@@ -6,8 +6,6 @@
 Each measurement starts its own node. The exit code is 1 if a ratio is over its limit.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import resource

@@ -6,8 +6,6 @@
 The target is at most 3 times the CPU time of grep, counting the client and the node. It exits with 1 above that.
 """
 
-from __future__ import annotations
-
 import os
 import resource
 import statistics

@@ -6,8 +6,6 @@ The event is compared with a bulk signal to as many instances. Both are sent whi
 real, but this script opens their waits through the workers' protocol, which is faster than running their functions.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import functools

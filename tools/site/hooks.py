@@ -5,8 +5,6 @@ source/, so the site needs no address of the repository. Diagrams are drawn by M
 text if that is not installed.
 """
 
-from __future__ import annotations
-
 import json
 import posixpath
 import re

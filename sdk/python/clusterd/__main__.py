@@ -1,7 +1,5 @@
 """The commands `register`, `check` and `replay` of `python -m clusterd`."""
 
-from __future__ import annotations
-
 import argparse
 import importlib
 import importlib.util

@@ -4,8 +4,6 @@ An activation takes its function out of the cache and puts it back with a new to
 recorded is never continued. Only one activation or replay of an instance proceeds at a time.
 """
 
-from __future__ import annotations
-
 import asyncio
 import collections
 import functools
@@ -41,7 +39,7 @@ UNCLAIMED_SECONDS = 30.0
 ANSWER_COMMANDS = 2000
 ANSWER_BYTES = 3 << 20
 NUMBERS = (type(None), int, bool)
-JournalReader = Callable[[Mapping[str, Any], int], tuple[list[Entry], int]]
+type JournalReader = Callable[[Mapping[str, Any], int], tuple[list[Entry], int]]
 
 
 def origin_of(assignment: Mapping[str, Any]) -> dict[str, Any]:

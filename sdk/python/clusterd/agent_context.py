@@ -4,8 +4,6 @@ The tool gets the real object, as without the adapter. Its step records the fiel
 them those values. A field that cannot be serialized, such as a client, stays as it is.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 from typing import Any, Callable, Mapping, NamedTuple
@@ -26,8 +24,9 @@ class Field(NamedTuple):
 
 
 ABSENT = Field(None, None, "")
-Snapshot = dict[str, Field]
-Change = tuple[str, str, Any, bool]  # The name, the digest before, the text or None, and whether it is the same object.
+type Snapshot = dict[str, Field]
+# The name, the digest before, the text or None, and whether it is the same object.
+type Change = tuple[str, str, Any, bool]
 
 
 def _fields(context: Any) -> Mapping[str, Any]:

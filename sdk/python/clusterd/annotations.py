@@ -3,8 +3,6 @@
 Reading an annotation evaluates it. That must wait until the module has defined all its classes.
 """
 
-from __future__ import annotations
-
 import inspect
 import types
 import typing

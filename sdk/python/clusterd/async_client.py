@@ -1,38 +1,29 @@
 """The client for async programs. It runs the requests of a Client in threads."""
 
-from __future__ import annotations
-
-import datetime
 import contextlib
 import functools
 import itertools
 import ssl
 from typing import (
-    TYPE_CHECKING, Any, AsyncIterator, Awaitable, Callable, Concatenate, Coroutine, Iterator, Mapping, ParamSpec,
-    Sequence, overload,
+    TYPE_CHECKING, Any, AsyncIterator, Awaitable, Callable, Concatenate, Coroutine, Iterator, Sequence, Unpack,
+    overload,
 )
 
 from . import surroundings
 from .client import Client
 from .clients.base import StrPath
-from .clients.starts import A, B, C, Starting, T
+from .clients.starts import RunOptions, Starting
 from .coding import Codec
-from .definitions import Arguments
+from .definitions import Arguments, Task
 from .following import follow_async
 from .lease import Lease
 from .lock import Lock
 from .middleware import Middleware
 from .streams import Chunk
 from .suspending import Suspending, complete_async
-from .targets import Instance, Key, Signal
+from .targets import Instance, Key
 from .threads import in_thread
-from .transport import Seconds
-
-if TYPE_CHECKING:
-    from .context import Context
-    from .definitions import Task
-
-P = ParamSpec("P")
+lazy from .context import Context
 
 
 def _counted() -> contextlib.AbstractAsyncContextManager[object]:
@@ -40,7 +31,7 @@ def _counted() -> contextlib.AbstractAsyncContextManager[object]:
     return getattr(surroundings.current(), "async_call", contextlib.AsyncExitStack)()
 
 
-def _awaited(
+def _awaited[**P, T](
     method: Callable[Concatenate[Client, P], T]
 ) -> Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, T]]:
     @functools.wraps(method)
@@ -51,7 +42,7 @@ def _awaited(
     return call
 
 
-def _suspended(
+def _suspended[**P, T](
     method: Callable[Concatenate[Client, P], T], steps: Callable[..., Suspending[T]]
 ) -> Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, T]]:
     @functools.wraps(method)
@@ -62,7 +53,7 @@ def _suspended(
     return call
 
 
-def _iterated(
+def _iterated[**P, T](
     method: Callable[Concatenate[Client, P], Iterator[T]], at_once: int = 1000
 ) -> Callable[Concatenate[AsyncClient, P], AsyncIterator[T]]:
     @functools.wraps(method)
@@ -163,72 +154,38 @@ class AsyncClient(Starting[Coroutine[Any, Any, int]]):
         start = _awaited(Client.start)
 
     @overload
-    async def run(
-        self, workflow: Callable[[Context], Awaitable[T]], /, *, timeout: float | None = ..., key: str = ...,
-        version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
-        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ..., release_files: bool = ...,
-        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
+    async def run[T](self, workflow: Callable[[Context], Awaitable[T]], /, **options: Unpack[RunOptions]) -> T: ...
+
+    @overload
+    async def run[A, T](
+        self, workflow: Callable[[Context, A], Awaitable[T]], a: A, /, **options: Unpack[RunOptions]
     ) -> T: ...
 
     @overload
-    async def run(
-        self, workflow: Callable[[Context, A], Awaitable[T]], a: A, /, *, timeout: float | None = ..., key: str = ...,
-        version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
-        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ..., release_files: bool = ...,
-        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
+    async def run[A, B, T](
+        self, workflow: Callable[[Context, A, B], Awaitable[T]], a: A, b: B, /, **options: Unpack[RunOptions]
     ) -> T: ...
 
     @overload
-    async def run(
-        self, workflow: Callable[[Context, A, B], Awaitable[T]], a: A, b: B, /, *, timeout: float | None = ...,
-        key: str = ..., version: int | None = ..., priority: int | None = ..., queue: str | None = ...,
-        delay: Seconds | None = ..., at: datetime.datetime | None = ..., reuse_key: bool = ...,
-        signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...,
-        debounce: Seconds | None = ..., debounce_max: Seconds | None = ..., release_files: bool = ...,
-        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
+    async def run[A, B, C, T](
+        self, workflow: Callable[[Context, A, B, C], Awaitable[T]], a: A, b: B, c: C, /, **options: Unpack[RunOptions]
     ) -> T: ...
 
     @overload
-    async def run(
-        self, workflow: Callable[[Context, A, B, C], Awaitable[T]], a: A, b: B, c: C, /, *, timeout: float | None = ...,
-        key: str = ..., version: int | None = ..., priority: int | None = ..., queue: str | None = ...,
-        delay: Seconds | None = ..., at: datetime.datetime | None = ..., reuse_key: bool = ...,
-        signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...,
-        debounce: Seconds | None = ..., debounce_max: Seconds | None = ..., release_files: bool = ...,
-        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
+    async def run[T](
+        self, workflow: Callable[..., Awaitable[T]], /, *, named: Arguments, **options: Unpack[RunOptions]
     ) -> T: ...
 
     @overload
-    async def run(
-        self, workflow: Callable[..., Awaitable[T]], /, *, named: Arguments, timeout: float | None = ...,
-        key: str = ..., version: int | None = ..., priority: int | None = ..., queue: str | None = ...,
-        delay: Seconds | None = ..., at: datetime.datetime | None = ..., reuse_key: bool = ...,
-        signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...,
-        debounce: Seconds | None = ..., debounce_max: Seconds | None = ..., release_files: bool = ...,
-        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
-    ) -> T: ...
+    async def run(self, workflow: str, args: Arguments | None = None, **options: Unpack[RunOptions]) -> Any: ...
 
     @overload
-    async def run(
-        self, workflow: str, args: Arguments | None = None, *, timeout: float | None = ..., key: str = ...,
-        version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
-        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ..., release_files: bool = ...,
-        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
-    ) -> Any: ...
-
-    @overload
-    async def run(
+    async def run[T](
         self, workflow: Task[..., Coroutine[Any, Any, T]], args: Any = ..., *more: Any, **options: Any
     ) -> T: ...
 
     @overload
-    async def run(self, workflow: Task[..., T], args: Any = ..., *more: Any, **options: Any) -> T: ...
+    async def run[T](self, workflow: Task[..., T], args: Any = ..., *more: Any, **options: Any) -> T: ...
 
     async def run(
         self, workflow: Any, args: Any = ..., *more: Any, timeout: float | None = None, **options: Any

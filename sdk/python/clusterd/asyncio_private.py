@@ -4,15 +4,13 @@ If a name is missing in some version of Python, a function here falls back to pu
 costs speed or a warning. `_set_running_loop` needs no fallback: asyncio exports it for other event loops.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import contextvars
 import inspect
 import traceback
 from types import FrameType
-from typing import Any, Callable, Optional, Sequence
+from typing import Any, Callable, Sequence
 
 GATHER = ("_done_callback",)
 RELAYS = (*GATHER, "_inner_done_callback", "_log_on_exception", "_on_completion")
@@ -24,7 +22,7 @@ def _find_running_loop() -> asyncio.AbstractEventLoop | None:
     return None
 
 
-running_loop: Callable[[], Optional[asyncio.AbstractEventLoop]]
+running_loop: Callable[[], asyncio.AbstractEventLoop | None]
 running_loop = getattr(asyncio, "_get_running_loop", _find_running_loop)
 
 

@@ -4,8 +4,6 @@ An attempt runs in a copy of the program's context, so that it sees the values w
 that copy is shallow, and some libraries change the objects in their context variables in place.
 """
 
-from __future__ import annotations
-
 import contextlib
 import contextvars
 import decimal

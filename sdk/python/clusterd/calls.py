@@ -1,7 +1,5 @@
 """Runs the calls of a worker, whether they arrive over HTTP or as the lines of a pool program."""
 
-from __future__ import annotations
-
 import asyncio
 import collections
 import contextlib
@@ -18,7 +16,7 @@ import threading
 import time
 import types
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, Generator, Mapping, Union
+from typing import Any, Awaitable, Callable, Coroutine, Generator, Mapping
 
 from . import directories, error_classes, failures
 from .attempt_context import UNCHANGED, keep_decimals_or_warn, separate
@@ -45,9 +43,7 @@ from .step_loop import StepLoop
 from .streams import Output, Sender, Stream
 from .threads import ParallelThreads, in_thread
 from .timeouts import Timeouts
-
-if TYPE_CHECKING:
-    from .operations import Operation
+lazy from .operations import Operation
 
 SLOT_WAIT_SECONDS = 0.1
 SLOT_WAITS = 10
@@ -55,7 +51,7 @@ STUCK_SECONDS = 2.0
 CANCELLED = "the call was cancelled"
 PLAIN = ATOMS | {list, dict}
 
-Result = Union[bytes, "dict[str, Any]"]  # The output as JSON, or the members that describe a failure.
+type Result = bytes | dict[str, Any]  # The output as JSON, or the members that describe a failure.
 
 running_call: contextvars.ContextVar[Call | None] = contextvars.ContextVar("clusterd_call", default=None)
 

@@ -4,16 +4,13 @@ Such an outcome may begin a `finally` block, whose step a cancellation right beh
 only the journal up to the cancellation, so it is the same in every replay.
 """
 
-from __future__ import annotations
+from typing import Any, Callable, ContextManager, Mapping, Sequence
 
-from typing import TYPE_CHECKING, Any, Callable, ContextManager, Mapping, Sequence
+lazy from .execution import Execution
+lazy from .operations import Operation
 
-if TYPE_CHECKING:
-    from .execution import Execution
-    from .operations import Operation
-
-Entry = Mapping[str, Any]
-Rehearse = Callable[[Sequence[Entry]], ContextManager["Execution"]]
+type Entry = Mapping[str, Any]
+type Rehearse = Callable[[Sequence[Entry]], ContextManager[Execution]]
 
 REHEARSALS = 8
 

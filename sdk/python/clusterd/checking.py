@@ -7,8 +7,6 @@ worker has decoded yet, the sender may instead have added an unknown member and 
 doubt.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Any, Mapping, NamedTuple
 

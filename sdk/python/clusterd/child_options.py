@@ -1,7 +1,5 @@
 """The options of `ctx.start`, and the members of its command."""
 
-from __future__ import annotations
-
 import datetime
 from typing import Any, Mapping, Sequence, TypedDict
 

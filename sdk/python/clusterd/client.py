@@ -1,7 +1,5 @@
 """The client. Its methods are in the package `clients`, by subject."""
 
-from __future__ import annotations
-
 import functools
 import os
 import ssl

@@ -5,19 +5,15 @@ cancellation waits in the same way for the clean-up, and a failure for the open 
 its arguments, so a task that begins further work fails the instance. So does a failure that no code has seen.
 """
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, Any, Mapping
+from typing import Any, Mapping
 
 from . import failures, retrying
 from .asyncio_private import peek_exception
 from .errors import SignalTimeout, describe
 from .loop import is_in_loser, note_handling
-
-if TYPE_CHECKING:
-    from .execution import Execution
-    from .operations import Operation
+lazy from .execution import Execution
+lazy from .operations import Operation
 
 EFFECTS = ("run", "call", "start", "send", "ask")
 AWAITED = ("run", "call", "send", "identify")

@@ -5,8 +5,6 @@ and in its arguments. Containers among its arguments are copied too. Other objec
 change them.
 """
 
-from __future__ import annotations
-
 import contextlib
 import dis
 import functools

@@ -4,8 +4,6 @@ It works on the messages of the protocol as they leave and arrive, so the rest o
 docs/reference/code-protocol.md has the format, which the TypeScript SDK shares.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import io
@@ -40,7 +38,7 @@ _ROUTE = re.compile(r"/v1/(?:(workflows)/[^/?]+/start|(instances)/[^/?]+/(?:sign
 _BASE64 = re.compile("[A-Za-z0-9+/=]*")
 _HASH = re.compile("[0-9a-f]{64}")
 
-Record = dict[str, Any]
+type Record = dict[str, Any]
 
 
 class Codec(Protocol):

@@ -7,8 +7,6 @@ signal, the first gets a warning. Both in one record may mean that a renamed fie
 and `check` refuse that, and a worker warns of it.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import json
@@ -20,7 +18,7 @@ from .records import ATOMS, TAG, UNREADABLE, Path
 from .values import DICTIONARIES
 from .writing import to_json
 
-Entry = Mapping[str, Any]
+type Entry = Mapping[str, Any]
 
 
 class Match(NamedTuple):

@@ -1,18 +1,17 @@
-"""A blocking HTTP/1.1 connection.
+"""The SDK's HTTP/1.1: the head of a request, the reader of a response, and a blocking connection.
 
-http.client opens the socket and supplies the exceptions. It is not used for the messages, because it spends several
-times as long on the headers of a request as a node spends on the whole request.
+The SDK does not use http.client, which spends several times as long on the headers of a request as a node spends on
+the whole request. A response that is malformed or cut short raises ConnectionError.
 """
 
-from __future__ import annotations
-
+import contextlib
 import functools
-import http.client
 import re
 import select
 import socket
 import ssl
 import time
+import urllib.parse
 from typing import Callable, Mapping
 
 READ_BYTES = 1 << 16
@@ -42,7 +41,7 @@ def _added_headers(host: str, *names: str) -> str:
 
 def request_head(method: str, host: str, target: str, body: bytes | None, headers: Mapping[str, str]) -> bytes:
     if _BAD_TARGET.search(target):
-        raise http.client.InvalidURL(f"a URL cannot contain spaces or control characters: {target!r}")
+        raise ValueError(f"a URL cannot contain spaces or control characters: {target!r}")
     lines = _added_headers(host, *headers)
     for name, value in headers.items():
         if "\n" in (line := f"{name}: {value}") or "\r" in line:
@@ -62,7 +61,7 @@ def _parse_head(head: bytes) -> tuple[int, Mapping[str, str], bool, bool, int | 
     first, *lines = head.decode("latin-1").split("\n")
     found = _STATUS.match(first)
     if not found:
-        raise http.client.BadStatusLine(repr(first[:100]))
+        raise ConnectionError(f"the response is not HTTP: {first[:100]!r}")
     headers: dict[str, str] = {}
     for line in lines:
         name, _, value = line.partition(":")
@@ -73,16 +72,20 @@ def _parse_head(head: bytes) -> tuple[int, Mapping[str, str], bool, bool, int | 
     return int(found[2]), headers, keeps_open, has_chunks, int(length) if length.isdecimal() else None
 
 
+def address_of(host: str, context: ssl.SSLContext | None) -> tuple[str, int]:
+    """Splits the host of a URL into its name and its port."""
+    parts = urllib.parse.urlsplit(f"//{host}")
+    return parts.hostname or "", parts.port or (443 if context else 80)
+
+
 class Connection:
     def __init__(self, host: str, context: ssl.SSLContext | None, timeout: float) -> None:
-        opener: http.client.HTTPConnection
-        if context:
-            opener = http.client.HTTPSConnection(host, timeout=timeout, context=context)
-        else:
-            opener = http.client.HTTPConnection(host, timeout=timeout)
-        opener.connect()
-        self.sock: socket.socket = opener.sock
-        self.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        name, port = address_of(host, context)
+        with contextlib.ExitStack() as opening:
+            plain = opening.enter_context(socket.create_connection((name, port), timeout))
+            plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            self.sock = context.wrap_socket(plain, server_hostname=name) if context else plain
+            opening.pop_all()
         self._host = host
 
     def close(self) -> None:
@@ -169,7 +172,7 @@ class Response:
         data, self._buffer = data[:size], data[size:]
         if self._left is not None:
             if not data:
-                raise http.client.HTTPException(CUT_SHORT)
+                raise ConnectionError(CUT_SHORT)
             self._left -= len(data)
         return data
 
@@ -177,7 +180,7 @@ class Response:
         line = self._read_line() or self._read_line()  # The first may only end the previous chunk.
         digits = line.partition(b";")[0].strip()
         if not re.fullmatch(rb"[0-9a-fA-F]+", digits):
-            raise http.client.HTTPException(CUT_SHORT)
+            raise ConnectionError(CUT_SHORT)
         self._left = int(digits, 16)
         if self._left == 0:
             self._has_chunks = False
@@ -190,10 +193,10 @@ class Response:
     def _read_until(self, end: re.Pattern[bytes]) -> bytes:
         while not (self._buffer and (found := end.search(self._buffer))):
             if len(self._buffer) > HEAD_BYTES:
-                raise http.client.LineTooLong("the headers of the response")
+                raise ConnectionError("the headers of the response are too long")
             data = self._receive(READ_BYTES)
             if not data:
-                raise http.client.RemoteDisconnected("the node closed the connection before the end of its response")
+                raise ConnectionResetError("the node closed the connection before the end of its response")
             self._buffer += data
         text, self._buffer = self._buffer[:found.start()], self._buffer[found.end():]
         return text

@@ -1,7 +1,5 @@
 """The context: the durable operations that a workflow function can use."""
 
-from __future__ import annotations
-
 import asyncio
 import datetime
 import functools
@@ -9,18 +7,15 @@ import inspect
 import itertools
 import os
 import threading
-import uuid
-from typing import (
-    TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, Mapping, NoReturn, ParamSpec, Sequence, Type, TypeVar, Unpack,
-    overload,
-)
+from typing import Any, Awaitable, Callable, Coroutine, Mapping, NoReturn, Sequence, TypedDict, Unpack, overload
+from uuid import UUID
 
 from .asyncio_private import running_loop
 from .attempt_context import function_variables
 from .calls import Call, current_call, running_call
 from .child_options import ChildOptions, child_members
 from .closures import Capture
-from .definitions import Arguments, Target, signal_type, target_of
+from .definitions import Arguments, Target, Task, signal_type, target_of
 from .events import SIGNAL_PREFIX, Emitted, checked_event, event_members
 from .loop import dismiss, end_of, pass_on
 from .operations import Child, Pending, Wait, ask, message
@@ -32,22 +27,26 @@ from .targets import Instance, Key, Start, checked_labels, key_for_start, link_m
 from .transport import Seconds, milliseconds, timestamp
 from .values import MILLISECOND, describe_hint
 from .writing import to_json
-
-if TYPE_CHECKING:
-    from .definitions import Task
-    from .execution import Execution
-
-P = ParamSpec("P")
-A = TypeVar("A")
-B = TypeVar("B")
-C = TypeVar("C")
-T = TypeVar("T")
+lazy from .execution import Execution
 
 EPOCH = datetime.datetime.fromtimestamp(0, datetime.timezone.utc)
 UNTRACED = ("ctx.now, ctx.random or ctx.uuid was called in a thread that cannot be traced to one step, so a retry "
             "may get another value; call it before you start the thread")
 UNORDERED = ("several tasks or threads of this step call ctx.random or ctx.uuid, so a retry may give them each other's "
              "values; draw the values before you start them")
+
+
+class StepOptions(TypedDict, total=False):
+    retries: int | None
+    timeout: Seconds
+    backoff: Seconds | None
+    backoff_max: Seconds | None
+    type: Any
+    interruptible: bool
+    rate: str | None
+    concurrency: int | None
+    limit_by: Any
+    jitter: bool
 
 
 def optional_ms(length: Seconds | None) -> int | None:
@@ -141,89 +140,49 @@ class Context:
         members.update(target.arguments.members("args"))
         return self._issue(op, target.name, target.result, **members)
 
+    # Each number of arguments has its overloads, because with a TypeVarTuple mypy misreports a wrong type.
     @overload
-    def run(
-        self, name: str, function: Callable[[], Awaitable[T]], *, retries: int | None = ...,
-        timeout: Seconds = ..., backoff: Seconds | None = ..., backoff_max: Seconds | None = ..., type: Any = ...,
-        interruptible: bool = ..., rate: str | None = ..., concurrency: int | None = ..., limit_by: Any = ...,
-        jitter: bool = ...,
-    ) -> Pending[T]:
-        ...
+    def run[T](self, name: str, function: Callable[[], Awaitable[T]], **options: Unpack[StepOptions]) -> Pending[T]: ...
 
     @overload
-    def run(
-        self, name: str, function: Callable[[], T], *, retries: int | None = ...,
-        timeout: Seconds = ..., backoff: Seconds | None = ..., backoff_max: Seconds | None = ..., type: Any = ...,
-        interruptible: bool = ..., rate: str | None = ..., concurrency: int | None = ..., limit_by: Any = ...,
-        jitter: bool = ...,
-    ) -> Pending[T]:
-        ...
+    def run[T](self, name: str, function: Callable[[], T], **options: Unpack[StepOptions]) -> Pending[T]: ...
 
     @overload
-    def run(
-        self, name: str, function: Callable[[A], Awaitable[T]], a: A, /, *, retries: int | None = ...,
-        timeout: Seconds = ..., backoff: Seconds | None = ..., backoff_max: Seconds | None = ..., type: Any = ...,
-        interruptible: bool = ..., rate: str | None = ..., concurrency: int | None = ..., limit_by: Any = ...,
-        jitter: bool = ...,
-    ) -> Pending[T]:
-        ...
+    def run[A, T](
+        self, name: str, function: Callable[[A], Awaitable[T]], a: A, /, **options: Unpack[StepOptions]
+    ) -> Pending[T]: ...
 
     @overload
-    def run(
-        self, name: str, function: Callable[[A], T], a: A, /, *, retries: int | None = ...,
-        timeout: Seconds = ..., backoff: Seconds | None = ..., backoff_max: Seconds | None = ..., type: Any = ...,
-        interruptible: bool = ..., rate: str | None = ..., concurrency: int | None = ..., limit_by: Any = ...,
-        jitter: bool = ...,
-    ) -> Pending[T]:
-        ...
+    def run[A, T](
+        self, name: str, function: Callable[[A], T], a: A, /, **options: Unpack[StepOptions]
+    ) -> Pending[T]: ...
 
     @overload
-    def run(
-        self, name: str, function: Callable[[A, B], Awaitable[T]], a: A, b: B, /, *, retries: int | None = ...,
-        timeout: Seconds = ..., backoff: Seconds | None = ..., backoff_max: Seconds | None = ..., type: Any = ...,
-        interruptible: bool = ..., rate: str | None = ..., concurrency: int | None = ..., limit_by: Any = ...,
-        jitter: bool = ...,
-    ) -> Pending[T]:
-        ...
+    def run[A, B, T](
+        self, name: str, function: Callable[[A, B], Awaitable[T]], a: A, b: B, /, **options: Unpack[StepOptions]
+    ) -> Pending[T]: ...
 
     @overload
-    def run(
-        self, name: str, function: Callable[[A, B], T], a: A, b: B, /, *, retries: int | None = ...,
-        timeout: Seconds = ..., backoff: Seconds | None = ..., backoff_max: Seconds | None = ..., type: Any = ...,
-        interruptible: bool = ..., rate: str | None = ..., concurrency: int | None = ..., limit_by: Any = ...,
-        jitter: bool = ...,
-    ) -> Pending[T]:
-        ...
+    def run[A, B, T](
+        self, name: str, function: Callable[[A, B], T], a: A, b: B, /, **options: Unpack[StepOptions]
+    ) -> Pending[T]: ...
 
     @overload
-    def run(
-        self, name: str, function: Callable[[A, B, C], Awaitable[T]], a: A, b: B, c: C, /, *,
-        retries: int | None = ...,
-        timeout: Seconds = ..., backoff: Seconds | None = ..., backoff_max: Seconds | None = ..., type: Any = ...,
-        interruptible: bool = ..., rate: str | None = ..., concurrency: int | None = ..., limit_by: Any = ...,
-        jitter: bool = ...,
-    ) -> Pending[T]:
-        ...
+    def run[A, B, C, T](
+        self, name: str, function: Callable[[A, B, C], Awaitable[T]], a: A, b: B, c: C, /,
+        **options: Unpack[StepOptions]
+    ) -> Pending[T]: ...
 
     @overload
-    def run(
-        self, name: str, function: Callable[[A, B, C], T], a: A, b: B, c: C, /, *,
-        retries: int | None = ...,
-        timeout: Seconds = ..., backoff: Seconds | None = ..., backoff_max: Seconds | None = ..., type: Any = ...,
-        interruptible: bool = ..., rate: str | None = ..., concurrency: int | None = ..., limit_by: Any = ...,
-        jitter: bool = ...,
-    ) -> Pending[T]:
-        ...
+    def run[A, B, C, T](
+        self, name: str, function: Callable[[A, B, C], T], a: A, b: B, c: C, /, **options: Unpack[StepOptions]
+    ) -> Pending[T]: ...
 
     @overload
     def run(
         self, name: str, function: Callable[..., Any], a: Any, b: Any, c: Any, d: Any, /, *more: Any,
-        retries: int | None = ..., timeout: Seconds = ..., backoff: Seconds | None = ...,
-        backoff_max: Seconds | None = ..., type: Any = ...,
-        interruptible: bool = ..., rate: str | None = ..., concurrency: int | None = ..., limit_by: Any = ...,
-        jitter: bool = ...,
-    ) -> Pending[Any]:
-        ...
+        **options: Unpack[StepOptions]
+    ) -> Pending[Any]: ...
 
     def run(
         self, name: str, function: Callable[..., Any], *args: Any, retries: int | None = None, timeout: Seconds = 3600,
@@ -285,16 +244,15 @@ class Context:
         return operation
 
     @overload
-    def call(self, step: Callable[P, Coroutine[Any, Any, T]], /, *args: P.args, **named: P.kwargs) -> Pending[T]:
-        ...
+    def call[**P, T](
+        self, step: Callable[P, Coroutine[Any, Any, T]], /, *args: P.args, **named: P.kwargs
+    ) -> Pending[T]: ...
 
     @overload
-    def call(self, step: Callable[P, T], /, *args: P.args, **named: P.kwargs) -> Pending[T]:
-        ...
+    def call[**P, T](self, step: Callable[P, T], /, *args: P.args, **named: P.kwargs) -> Pending[T]: ...
 
     @overload
-    def call(self, step: str, args: Arguments | None = None, /, **named: Any) -> Pending[Any]:
-        ...
+    def call(self, step: str, args: Arguments | None = None, /, **named: Any) -> Pending[Any]: ...
 
     def call(self, step: Any, /, *args: Any, **named: Any) -> Any:
         """Calls a process anywhere in the cluster: `call(charge, order)` or `call("Charge", {"order": order})`.
@@ -308,53 +266,41 @@ class Context:
         return self._invoke("call", target_of(step, "step", args, named, self._refusals("call")))
 
     @overload
-    def start(
-        self, workflow: Callable[[Context], Awaitable[T]], /, **options: Unpack[ChildOptions]
-    ) -> Child[T]:
-        ...
+    def start[T](self, workflow: Callable[[Context], Awaitable[T]], /, **options: Unpack[ChildOptions]) -> Child[T]: ...
 
     @overload
-    def start(
+    def start[A, T](
         self, workflow: Callable[[Context, A], Awaitable[T]], a: A, /, **options: Unpack[ChildOptions]
-    ) -> Child[T]:
-        ...
+    ) -> Child[T]: ...
 
     @overload
-    def start(
+    def start[A, B, T](
         self, workflow: Callable[[Context, A, B], Awaitable[T]], a: A, b: B, /, **options: Unpack[ChildOptions]
-    ) -> Child[T]:
-        ...
+    ) -> Child[T]: ...
 
     @overload
-    def start(
+    def start[A, B, C, T](
         self, workflow: Callable[[Context, A, B, C], Awaitable[T]], a: A, b: B, c: C, /, **options: Unpack[ChildOptions]
-    ) -> Child[T]:
-        ...
+    ) -> Child[T]: ...
 
     @overload
-    def start(
+    def start[T](
         self, workflow: Callable[..., Awaitable[T]], /, *, named: Arguments, **options: Unpack[ChildOptions]
-    ) -> Child[T]:
-        ...
+    ) -> Child[T]: ...
 
     @overload
-    def start(
-        self, workflow: str, args: Arguments | None = None, **options: Unpack[ChildOptions]
-    ) -> Child[Any]:
-        ...
+    def start(self, workflow: str, args: Arguments | None = None, **options: Unpack[ChildOptions]) -> Child[Any]: ...
 
     @overload
-    def start(
+    def start[T](
         self, workflow: Task[..., Coroutine[Any, Any, T]], /, *args: Any, named: Arguments | None = ...,
         **options: Unpack[ChildOptions]
-    ) -> Child[T]:
-        ...
+    ) -> Child[T]: ...
 
     @overload
-    def start(
+    def start[T](
         self, workflow: Task[..., T], /, *args: Any, named: Arguments | None = ..., **options: Unpack[ChildOptions]
-    ) -> Child[T]:
-        ...
+    ) -> Child[T]: ...
 
     def start(
         self, workflow: Any, args: Any = ..., *more: Any, named: Arguments | None = None, key: str | None = None,
@@ -387,16 +333,15 @@ class Context:
         return self._issue("sleep", "sleep", until_ms=max(timestamp(time), 1))
 
     @overload
-    def signal(self, name: str, type: Type[T], *, key: Any = ..., timeout: Seconds | None = ...) -> Pending[T]:
-        ...
+    def signal[T](self, name: str, type: type[T], *, key: Any = ..., timeout: Seconds | None = ...) -> Pending[T]: ...
 
     @overload
-    def signal(self, name: str, type: Type[Any], *, key: Any = ..., timeout: Seconds | None = ...) -> Pending[object]:
+    def signal(self, name: str, type: type[Any], *, key: Any = ..., timeout: Seconds | None = ...) -> Pending[object]:
         ...  # Keeps a class whose value is misused from matching the next overload.
 
     @overload
     def signal(self, name: str, type: object = ..., *, key: Any = ..., timeout: Seconds | None = ...) -> Pending[Any]:
-        ...  # A type checker does not take Optional[int], int | None or Literal["a"] for a Type[T].
+        ...  # A type checker does not take Optional[int], int | None or Literal["a"] for a type[T].
 
     def signal(self, name: str, type: Any = Any, *, key: Any = None, timeout: Seconds | None = None) -> Any:
         """Waits for the next signal. A wait that is cancelled or times out consumes none.
@@ -418,16 +363,14 @@ class Context:
         return {} if hint is Any else {"value_type": describe_hint(hint)[:256], "accepts": signal_type(hint)}
 
     @overload
-    def signals(
-        self, name: str, type: Type[T], *, max: int, within: Seconds | None = ..., key: Any = ...
-    ) -> Pending[list[T]]:
-        ...
+    def signals[T](
+        self, name: str, type: type[T], *, max: int, within: Seconds | None = ..., key: Any = ...
+    ) -> Pending[list[T]]: ...
 
     @overload
     def signals(
         self, name: str, type: object = ..., *, max: int, within: Seconds | None = ..., key: Any = ...
-    ) -> Pending[list[Any]]:
-        ...
+    ) -> Pending[list[Any]]: ...
 
     def signals(self, name: str, type: Any = Any, *, max: int, within: Seconds | None = None, key: Any = None) -> Any:
         """Takes a batch of signals in one operation. The other arguments are as for `signal`.
@@ -444,12 +387,12 @@ class Context:
         return self._issue("signal", name, type, batch_max=max or 0, **members)
 
     @overload
-    def event(self, name: str, type: Type[T], *, key: Any = ..., timeout: Seconds | None = ...) -> Pending[T]:
-        ...
+    def event[T](self, name: str, type: type[T], *, key: Any = ..., timeout: Seconds | None = ...) -> Pending[T]: ...
 
     @overload
-    def event(self, name: str, type: object = ..., *, key: Any = ..., timeout: Seconds | None = ...) -> Pending[Any]:
-        ...
+    def event(
+        self, name: str, type: object = ..., *, key: Any = ..., timeout: Seconds | None = ...
+    ) -> Pending[Any]: ...
 
     def event(self, name: str, type: Any = Any, *, key: Any = None, timeout: Seconds | None = None) -> Any:
         """Waits for the next event with this name and key. From its first such wait on, the instance keeps them.
@@ -467,16 +410,14 @@ class Context:
         return self._issue("send", signal, Emitted, **members)
 
     @overload
-    def request(
-        self, name: str | Sequence[str], type: Type[T], *, key: Any = ..., timeout: Seconds | None = ...
-    ) -> Pending[Request[T]]:
-        ...
+    def request[T](
+        self, name: str | Sequence[str], type: type[T], *, key: Any = ..., timeout: Seconds | None = ...
+    ) -> Pending[Request[T]]: ...
 
     @overload
     def request(
         self, name: str | Sequence[str], type: object = ..., *, key: Any = ..., timeout: Seconds | None = ...
-    ) -> Pending[Request[Any]]:
-        ...
+    ) -> Pending[Request[Any]]: ...
 
     def request(
         self, name: str | Sequence[str], type: Any = Any, *, key: Any = None, timeout: Seconds | None = None
@@ -603,9 +544,9 @@ class Context:
         """Returns a number from 0 up to but excluding 1, which is the same in every replay. It is not a secret."""
         return (int.from_bytes(self._draw()[:8], "big") >> 11) / (1 << 53)
 
-    def uuid(self) -> uuid.UUID:
+    def uuid(self) -> UUID:
         """Returns a version 4 UUID, which is the same in every replay. It is not a secret."""
-        return uuid.UUID(bytes=self._draw()[:16], version=4)
+        return UUID(bytes=self._draw()[:16], version=4)
 
     def publish(self, name: str, value: Any) -> None:
         """Makes `value` the latest one under `name` for Client.published, and adds an event."""

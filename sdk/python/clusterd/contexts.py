@@ -1,7 +1,5 @@
 """Reads a context, which is a cluster's URLs and token that `clusterctl` has saved under a name."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

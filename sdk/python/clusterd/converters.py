@@ -1,10 +1,6 @@
 """The user's own conversions, for classes that have no JSON form."""
 
-from __future__ import annotations
-
-from typing import Any, Callable, NamedTuple, TypeVar
-
-T = TypeVar("T")
+from typing import Any, Callable, NamedTuple
 
 
 class Converter(NamedTuple):
@@ -17,7 +13,7 @@ _registered: dict[type, Converter] = {}
 on_register: list[Callable[[], None]] = []  # These clear the caches that depend on the converters.
 
 
-def register_converter(cls: type[T], encode: Callable[[T], Any], decode: Callable[[Any], T]) -> None:
+def register_converter[T](cls: type[T], encode: Callable[[T], Any], decode: Callable[[Any], T]) -> None:
     """Lets the values of a class and its subclasses be arguments, results and signals.
 
     Call it when the module is imported, in every program that sends or receives such values.

@@ -5,9 +5,7 @@ the function's own types. A replay reads that record, or else the sender's types
 edit has changed since, or blocks the instance. If a class has gained a field, the replay records the value again.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any, Mapping
+from typing import Any, Mapping
 
 from . import limits, sending
 from .comparison import ignored_member, records_with_data, renamed_field
@@ -18,10 +16,8 @@ from .records import ATOMS, is_plain
 from .values import Refusal, is_json_type
 from .watchdog import with_own_limit
 from .writing import Loss
-
-if TYPE_CHECKING:
-    from .execution import Execution
-    from .operations import Operation
+lazy from .execution import Execution
+lazy from .operations import Operation
 
 RUN_NAME = "clusterd:defaults"  # The operation that records a first delivery.
 

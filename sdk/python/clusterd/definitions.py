@@ -4,8 +4,6 @@ The decorators of Worker return a function that can still be called and pickled.
 is how a client or a workflow function finds the name and the types.
 """
 
-from __future__ import annotations
-
 import contextlib
 import dataclasses
 import datetime
@@ -16,7 +14,7 @@ import re
 import types
 import typing
 import weakref
-from typing import TYPE_CHECKING, Any, Callable, Mapping, NamedTuple, Protocol, Sequence
+from typing import Any, Callable, Mapping, NamedTuple, Protocol, Sequence
 
 from . import values
 from .annotations import hints_of, signature_of
@@ -30,7 +28,7 @@ from .records import allows_extras, is_model, members_read
 from .sending import Packed, always, pack_arguments, unpack_arguments
 from .writing import to_json
 
-Arguments = Mapping[str, Any]
+type Arguments = Mapping[str, Any]
 
 ATTRIBUTE = "__clusterd__"
 SCALARS: dict[Any, str] = {str: "text", int: "number", float: "number", bool: "bool", datetime.timedelta: "number"}
@@ -41,13 +39,13 @@ Parameter = inspect.Parameter
 
 _of_methods: weakref.WeakValueDictionary[Any, Definition] = weakref.WeakValueDictionary()  # They take no attributes.
 
-if TYPE_CHECKING:
-    class Task[**P, R](Protocol):
-        """What `@worker.task` returns, for type checkers."""
 
-        __clusterd__: Definition
+class Task[**P, R](Protocol):
+    """What `@worker.task` returns. Only annotations use it."""
 
-        def __call__(self, *args: P.args, **named: P.kwargs) -> R: ...
+    __clusterd__: Definition
+
+    def __call__(self, *args: P.args, **named: P.kwargs) -> R: ...
 
 
 def derive_name(function: Callable[..., Any]) -> str:

@@ -3,8 +3,6 @@
 The declared types are too coarse for that: every model and every dictionary is "json" there.
 """
 
-from __future__ import annotations
-
 import enum
 import hashlib
 import typing

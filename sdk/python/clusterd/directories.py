@@ -4,8 +4,6 @@ A node lists the same tree in the same order and with the same limits, so that t
 it, and results can be reused.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from pathlib import Path

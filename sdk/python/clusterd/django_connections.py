@@ -5,8 +5,6 @@ to a test, and is left alone. A transaction that an attempt leaves open is rolle
 later attempts would join it and never commit. One that the driver does not report stays: it may be the caller's.
 """
 
-from __future__ import annotations
-
 import contextlib
 import inspect
 import sys

@@ -1,7 +1,5 @@
 """A codec that encrypts values. It needs the package `cryptography`, and the TypeScript SDK reads what it writes."""
 
-from __future__ import annotations
-
 import base64
 import hmac
 

@@ -1,7 +1,5 @@
 """Compares a value with the copy that its receiver would get."""
 
-from __future__ import annotations
-
 import collections.abc
 import contextlib
 import decimal

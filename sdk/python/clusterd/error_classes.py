@@ -5,8 +5,6 @@ The function then gets a StepError that is also an instance of those classes, as
 A failure that release 0.10 has recorded lacks the line, so it replays as a plain StepError.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 from typing import Any, Iterator, Sequence

@@ -1,14 +1,10 @@
 """The exceptions of this package. All of them can be pickled, so they can cross a process pool."""
 
-from __future__ import annotations
-
 import datetime
 import traceback
-from typing import Any, TypeVar
+from typing import Any
 
 from .masking import mask
-
-E = TypeVar("E", bound="Error")
 
 MESSAGE_CHARACTERS = 4000
 TRACEBACK_CHARACTERS = 12000
@@ -30,7 +26,7 @@ class Blocked(Exception):
         self.reason = reason
 
 
-def restore(kind: type[E], args: tuple[Any, ...]) -> E:
+def restore[E: Error](kind: type[E], args: tuple[Any, ...]) -> E:
     error = kind.__new__(kind)
     error.args = args
     return error

@@ -1,7 +1,5 @@
 """What the client and the context share about events. A wait for an event is one for a signal with a reserved name."""
 
-from __future__ import annotations
-
 import re
 from typing import Any, Callable, NamedTuple
 

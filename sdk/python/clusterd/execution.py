@@ -5,8 +5,6 @@ docs/reference/code-protocol.md. Given the operations of a journal, it compares 
 instead of issuing them again.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import contextvars
@@ -39,7 +37,7 @@ from .transport import milliseconds
 from .values import NONE
 from .watchdog import Interrupted, Watch
 
-Entry = Mapping[str, Any]
+type Entry = Mapping[str, Any]
 
 TRACED = ("start", "send", "ask")
 WARNINGS = 100

@@ -1,9 +1,7 @@
 """Carries an exception's `details` and its chain of causes to the workflow function, which gets them in a StepError."""
 
-from __future__ import annotations
-
 import contextlib
-from typing import TYPE_CHECKING, Any, Mapping
+from typing import Any, Mapping
 
 from . import error_classes
 from .errors import RequestError, SignalTimeout, StepError, WorkflowError, message_of, storable
@@ -11,15 +9,13 @@ from .json_text import encode_value
 from .logs import warn
 from .masking import mask_json
 from .sending import as_json, pack_bare, pack_exact, unpack_exact
-
-if TYPE_CHECKING:
-    from .operations import Operation
+lazy from .operations import Operation
 
 MEMBER_BYTES = 16 << 10
 CAUSES = 8
 CAUSE_CHARACTERS = 1000
 
-Scope = Mapping[str, Any]
+type Scope = Mapping[str, Any]
 
 
 def _details(error: BaseException, scope: Scope | None) -> dict[str, Any]:

@@ -1,7 +1,5 @@
 """Transfers the content of stored files."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re
@@ -29,12 +27,12 @@ class _Content(TypedDict):
 class File(_Content, total=False):
     """A value of the type File. `mode` has its permissions in octal, such as "755", and is absent for 644."""
 
-    mode: str
+    mode: "str"  # As text, it becomes a reference that names this module, by which `is_file_mode` knows it.
 
 
 def is_file_mode(kind: Any, field: str) -> bool:
     """Whether this is the field `mode` of File or a subclass. Signatures omit it, to stay as they were without it."""
-    return field == "mode" and getattr(kind, "__annotations__", {}).get(field) is File.__annotations__[field]
+    return field == "mode" and getattr(kind, "__annotations__", {}).get(field) == File.__annotations__[field]
 
 
 def _normal_mode(mode: int) -> int:

@@ -3,20 +3,15 @@
 Both readers resume after the id of the last message, and end at the event `end`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
-import urllib.parse
-from typing import Any, AsyncIterator, Awaitable, Callable, Iterator, TypeVar
+from typing import Any, AsyncIterator, Awaitable, Callable, Iterator
 
-from .connection import READ_BYTES, Response, request_head
+from .connection import READ_BYTES, Response, address_of, request_head
 from .json_text import parse_json
 from .loop import in_workflow, nondeterminism
 from .threads import in_thread, notify
 from .transport import FAILURES, Node, Outage, Transport, refusal, with_query
-
-T = TypeVar("T")
 
 SILENCE_SECONDS = 40.0  # A node sends a comment every 15 s.
 AFTER_HEADER = "Clusterd-After"
@@ -113,7 +108,7 @@ async def follow_async(transport: Transport, prepare: Callable[[], Feed], blocks
         await asyncio.sleep(delay)
 
 
-async def _within(seconds: float, work: Awaitable[T]) -> T:
+async def _within[T](seconds: float, work: Awaitable[T]) -> T:
     try:
         return await asyncio.wait_for(work, seconds)
     except (TimeoutError, asyncio.IncompleteReadError, asyncio.LimitOverrunError) as error:
@@ -121,7 +116,7 @@ async def _within(seconds: float, work: Awaitable[T]) -> T:
 
 
 class _Connection:
-    """One GET request in HTTP/1.1. The standard library has no client that works without a thread."""
+    """One GET request on an event loop. It hands the bytes that arrive to a Response, so it needs no thread."""
 
     _reader: asyncio.StreamReader
     _writer: asyncio.StreamWriter | None = None
@@ -137,8 +132,7 @@ class _Connection:
         host, context = node.locate()
         headers = {**transport.common_headers(), "Connection": "close"}
         head = request_head("GET", host, transport.target(node, target), None, headers)
-        parts = urllib.parse.urlsplit(f"//{host}")
-        opening = asyncio.open_connection(parts.hostname, parts.port or (443 if context else 80), ssl=context)
+        opening = asyncio.open_connection(*address_of(host, context), ssl=context)
         self._reader, writer = await _within(transport.connect_seconds, opening)
         self._writer = writer
         writer.write(head)

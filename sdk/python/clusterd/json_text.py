@@ -1,7 +1,5 @@
 """Writes and reads the JSON text of values and messages, within the limits of a node."""
 
-from __future__ import annotations
-
 import decimal
 import importlib
 import json

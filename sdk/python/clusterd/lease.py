@@ -1,7 +1,5 @@
 """Leases that a thread renews. Locks and elections build on them in lock.py."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import math
@@ -10,14 +8,13 @@ import re
 import socket
 import threading
 import time
-from typing import Any, TypeVar
+from typing import Any, Self
 
 from .errors import APIError, Error, is_absent
 from .json_text import encode
 from .threads import in_thread, stop_if_cancelled
 from .transport import FAILURES, GRACE_SECONDS, Transport, backoff, duration, is_temporary, read_json, time_limit
 
-Self = TypeVar("Self", bound="Lease")
 
 WAKE_SECONDS = 0.25  # How soon a wait notices its cancellation, or that the machine was suspended.
 ALLOCATION_ID = re.compile("[1-9][0-9]{0,17}")  # A node refuses a lease whose task is not a positive 64-bit integer.
@@ -188,14 +185,14 @@ class Lease:
         """The same as `wait_lost`, for async programs."""
         await in_thread(self.wait_lost)
 
-    def __enter__(self: Self) -> Self:
+    def __enter__(self) -> Self:
         self.acquire()
         return self
 
     def __exit__(self, *_: object) -> None:
         self.release()
 
-    async def __aenter__(self: Self) -> Self:
+    async def __aenter__(self) -> Self:
         acquisition = Acquisition()
         try:
             self._hold(await in_thread(lambda: self._acquire(acquisition)))

@@ -1,15 +1,12 @@
 """Has the limits in an annotation such as Annotated[int, Field(gt=0)] checked by the library that defines them."""
 
-from __future__ import annotations
-
 import contextvars
 import importlib
-from typing import Annotated, Any, Callable, Sequence, TypeVar
+from typing import Annotated, Any, Callable, Sequence
 
 from .values import Refusal
 
-T = TypeVar("T")
-Check = Callable[[Any], Any]
+type Check = Callable[[Any], Any]
 
 BUILTINS = (int, float, str, bytes, list, tuple, set, frozenset, dict)
 CHECKS_KEPT = 1024
@@ -18,7 +15,7 @@ _are_enforced = contextvars.ContextVar("are_limits_enforced", default=False)
 _checks: dict[tuple[int, type], tuple[Any, list[Check]]] = {}  # An entry holds its annotation, whose id is the key.
 
 
-def enforcing(function: Callable[..., T], *arguments: Any) -> T:
+def enforcing[T](function: Callable[..., T], *arguments: Any) -> T:
     """Limits apply only within this call, so that a function which replays can send what it has sent before."""
     token = _are_enforced.set(True)
     try:

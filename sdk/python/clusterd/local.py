@@ -1,7 +1,5 @@
 """Finds a node on this machine through its data directory."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import socket

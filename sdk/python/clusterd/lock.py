@@ -1,7 +1,5 @@
 """Cluster-wide locks and elections. Each acquisition has its own lease, and the holder watches its key."""
 
-from __future__ import annotations
-
 import threading
 import time
 from typing import Any

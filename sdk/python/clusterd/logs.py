@@ -1,7 +1,5 @@
 """Collects what steps and workflow functions log through `logging`, until a poll takes it to the cluster."""
 
-from __future__ import annotations
-
 import asyncio
 import collections
 import contextlib

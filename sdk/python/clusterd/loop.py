@@ -5,8 +5,6 @@ its timers are operations of the workflow. asyncio's tasks, gather, wait_for, Ta
 unchanged, and do the same on every replay.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import contextvars
@@ -14,14 +12,12 @@ import itertools
 import math
 import sys
 import weakref
-from typing import Any, Callable, Generator, Iterable, NoReturn, Protocol, TypeVar, cast
+from typing import Any, Callable, Generator, Iterable, NoReturn, Protocol, cast
 
 from . import asyncio_private
 from .errors import NondeterminismError, StepError, WorkflowError
 from .logs import warn
 from .worker_loop import BareLoop, Handle
-
-T = TypeVar("T")
 
 DROP_ROUNDS = 20
 CONTEXT_DEPTH = 20
@@ -128,7 +124,7 @@ def dismiss(losers: Iterable[Any]) -> None:
         each.dismissed = True
 
 
-class Future(asyncio.Future[T]):
+class Future[T](asyncio.Future[T]):
     """Keeps gather, shield, wait and a late `cancel` from marking an exception as retrieved.
 
     asyncio keeps futures in sets. Hashing by age instead of address makes their order repeatable.
@@ -170,7 +166,7 @@ class Future(asyncio.Future[T]):
         self._end = next(_ends)
 
 
-class Task(Future[T], asyncio.Task[T]):
+class Task[T](Future[T], asyncio.Task[T]):
     handling = False, False
     handled_error: BaseException | None = None
     parent: asyncio.Task[Any] | None = None  # The task that has started it.
@@ -207,7 +203,7 @@ def _ignore(_: object) -> None:
     pass
 
 
-async def _await(future: asyncio.Future[T]) -> T:
+async def _await[T](future: asyncio.Future[T]) -> T:
     return await future
 
 

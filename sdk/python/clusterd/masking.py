@@ -4,8 +4,6 @@ The node that starts the task names their variables in CLUSTERD_SECRET_VARIABLES
 output: a value is also found where it is escaped, and so is each long line of a value with several lines.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from typing import Any, Mapping

@@ -1,20 +1,16 @@
 """Middleware: code of the application that runs around every workflow function, step and client call."""
 
-from __future__ import annotations
-
 import contextlib
 import contextvars
 import dataclasses
 import functools
 import inspect
 import sys
-from typing import TYPE_CHECKING, Any, Awaitable, Callable, ContextManager, Iterable, Iterator, Sequence
+from typing import Any, Awaitable, Callable, ContextManager, Iterable, Iterator, Sequence
 
 from .django_connections import releasing
-
-if TYPE_CHECKING:
-    from .calls import Call
-    from .context import Context
+lazy from .calls import Call
+lazy from .context import Context
 
 
 @dataclasses.dataclass

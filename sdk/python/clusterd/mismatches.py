@@ -1,7 +1,5 @@
 """Names operations and source lines for the messages of a function that cannot continue."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import traceback

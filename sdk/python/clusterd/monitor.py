@@ -5,16 +5,12 @@ The duration of a request proves nothing, because it may be a wait. So while a n
 requests when a firewall forgets them. The TypeScript SDK has the same rule in monitor.ts.
 """
 
-from __future__ import annotations
-
 import contextlib
 import queue
 import threading
 import time
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from .transport import Node, Transport
+lazy from .transport import Node, Transport
 
 INTERVAL_SECONDS = 0.5
 SILENCE_SECONDS = 1.0

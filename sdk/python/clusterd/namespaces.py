@@ -1,7 +1,5 @@
 """Finds the namespace that a program has chosen."""
 
-from __future__ import annotations
-
 import os
 import re
 from pathlib import Path

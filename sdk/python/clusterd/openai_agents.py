@@ -6,8 +6,6 @@ The framework's loop runs in the workflow function, with copies of the agents wh
 replay runs that loop again, and gets the recorded results.
 """
 
-from __future__ import annotations
-
 import codecs
 import contextlib
 import copy

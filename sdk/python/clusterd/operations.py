@@ -1,14 +1,12 @@
 """What the methods of a workflow's context return."""
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 import functools
 import math
 import sys
 import types
-from typing import TYPE_CHECKING, Any, Coroutine, Generator, Mapping, NoReturn, TypeVar
+from typing import TYPE_CHECKING, Any, Coroutine, Generator, Mapping, NoReturn
 
 from .asyncio_private import GATHER, is_relay
 from .closures import Capture
@@ -18,11 +16,7 @@ from .refusals import refuses
 from .sending import pack
 from .transport import Seconds, milliseconds
 from .writing import to_json
-
-if TYPE_CHECKING:
-    from .execution import Execution
-
-T = TypeVar("T")
+lazy from .execution import Execution
 
 # The cluster refuses a whole answer for a number beyond these, which would leave the instance waiting.
 RANGES = {
@@ -53,7 +47,7 @@ def _command(op: str, name: str, /, **members: Any) -> bytes:
 _plain_command = functools.lru_cache(maxsize=1024)(_command)
 
 
-class Operation(Future[T]):
+class Operation[T](Future[T]):
     """A future for the outcome of an operation, which begins when it is created.
 
     Await it, cancel it, or pass it to asyncio.gather, wait, wait_for or create_task.
@@ -103,7 +97,7 @@ class Operation(Future[T]):
         return super().cancel(msg)
 
 
-class Wait(Operation[T]):
+class Wait[T](Operation[T]):
     """A wait for a signal. It tells the execution whether the function has received the signal that it took."""
 
     observed = False  # The function may have reacted to its outcome, so a replay needs that.
@@ -186,13 +180,13 @@ class _GivenBack(Wait[Any]):
 
 
 if TYPE_CHECKING:  # create_task is declared to take only coroutines, but the workflow's loop takes operations too.
-    class Pending(Operation[T], Coroutine[Any, Any, T]):
+    class Pending[T](Operation[T], Coroutine[Any, Any, T]):
         pass
 else:
     Pending = Operation
 
 
-class Child(Pending[T]):
+class Child[T](Pending[T]):
     """A child instance. Awaiting it gives its result, or raises StepError.
 
     `cancel()` ends the wait at once, and cancels the child unless it is detached.

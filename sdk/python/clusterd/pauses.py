@@ -3,8 +3,6 @@
 Its calls may have gone to other workers meanwhile, so it starts nothing until a node has confirmed them.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 

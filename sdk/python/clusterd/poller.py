@@ -12,8 +12,6 @@ The worker offers only the slots that abandoned attempts do not occupy, and list
 runs, so that the cluster holds back their clean-up.
 """
 
-from __future__ import annotations
-
 import asyncio
 import collections
 import contextvars

@@ -1,7 +1,5 @@
 """Serves calls as a pool program: one JSON object per line, on standard input and output."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sys

@@ -4,8 +4,6 @@ It uses the connections of psycopg 3 or the sessions of SQLAlchemy, and imports 
 the same tables and statements.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import inspect
@@ -16,7 +14,7 @@ import threading
 import urllib.parse
 import uuid
 import weakref
-from typing import Any, Awaitable, Callable, ContextManager, Generic, Iterator, Protocol, Sequence, TypeVar, cast
+from typing import Any, Awaitable, Callable, ContextManager, Iterator, Protocol, Sequence, cast
 
 from . import sqlalchemy_sessions as sessions
 from .calls import Call, current_call
@@ -35,8 +33,6 @@ from .transport import Interruption, Seconds, interruption, milliseconds
 
 __all__ = ["AsyncDatabase", "Database", "Outbox", "UnknownOutcomeError"]
 
-T = TypeVar("T")
-R = TypeVar("R", covariant=True)
 
 POLL_SECONDS = 0.1
 RETRY_SECONDS = 1.0
@@ -282,7 +278,7 @@ class AsyncDatabase:
     def __init__(self, connect: Callable[[], Any]) -> None:
         self._connect = connect
 
-    async def transact(
+    async def transact[T](
         self, work: Callable[[Any], Awaitable[T]], *, key: str | None = None, isolation: str | None = None
     ) -> T:
         """The same as Database.transact."""
@@ -311,7 +307,7 @@ class Database:
         with self._open() as given, sessions.for_many_transactions(given) as connection:
             _execute(connection, TABLES)
 
-    def transact(self, work: Callable[[Any], T], *, key: str | None = None, isolation: str | None = None) -> T:
+    def transact[T](self, work: Callable[[Any], T], *, key: str | None = None, isolation: str | None = None) -> T:
         """Inside a step, calls `work(connection)` in a transaction that also records its result.
 
         If an attempt has already committed, it returns that result instead. An exception rolls everything back.
@@ -570,7 +566,7 @@ def _send(
     return "delivered", None, str(response.get("id") or _target(path))
 
 
-class _Executor(Protocol[R]):
+class _Executor[R](Protocol):
     def execute(self, query: Any, params: Any, /) -> R: ...
 
 
@@ -594,7 +590,7 @@ class _Recorder(Client):
         return {"id": 0, "started": 0, "woken": 0}
 
 
-class Outbox(Generic[T]):
+class Outbox[T]:
     """Starts and signals workflows if your transaction commits. `Database.relay` then delivers the requests.
 
     Args:

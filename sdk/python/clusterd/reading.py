@@ -5,8 +5,6 @@ become. docs/reference/sdks.md has the table of differences that are resolved. J
 the annotation. Within a record that has types, a part without one was plain, so text is not taken for a date there.
 """
 
-from __future__ import annotations
-
 import collections
 import datetime
 import functools

@@ -1,7 +1,5 @@
 """The part of reading.py that builds dataclasses, named tuples and models, whose fields may have changed."""
 
-from __future__ import annotations
-
 import functools
 import json
 import sys
@@ -15,7 +13,7 @@ from .shapes import DIGEST, MISSING, Shape, shape_of
 from .values import OWN, Refusal
 from .writing import Type
 
-Node = Mapping[str, Any]
+type Node = Mapping[str, Any]
 NO_NODE: Node = {}
 
 

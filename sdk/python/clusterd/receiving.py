@@ -4,19 +4,15 @@ A value that does not fit the wait's type is dropped, and that verdict is record
 then goes on, and a batch leaves the value out.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any, Mapping
+from typing import Any, Mapping
 
 from . import decoding
 from .comparison import dropped_member
 from .errors import Blocked, describe, storable
 from .requests import Request
 from .values import is_json_type
-
-if TYPE_CHECKING:
-    from .execution import Execution
-    from .operations import Wait
+lazy from .execution import Execution
+lazy from .operations import Wait
 
 DROPPED = object()
 

@@ -4,8 +4,6 @@ The declared fields of a class say what a record has, and they are read by ordin
 only then. A column that a query has left out is not read. No other module uses a private name of pydantic.
 """
 
-from __future__ import annotations
-
 import contextlib
 import dataclasses
 import functools
@@ -13,12 +11,12 @@ import json
 import math
 import sys
 import typing
-from typing import Any, Collection, Iterable, Iterator, Mapping, Tuple
+from typing import Any, Collection, Iterable, Iterator, Mapping
 
 from . import rows
 from .errors import Error
 
-Path = Tuple[Any, ...]  # The attribute names and positions that lead from a value to one of its parts.
+type Path = tuple[Any, ...]  # The attribute names and positions that lead from a value to one of its parts.
 
 ATOMS = frozenset([type(None), str, int, bool, float])
 TAG = "$python"

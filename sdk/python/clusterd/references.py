@@ -4,8 +4,6 @@ A hash that is not that of a stored file is a part of the private value. So the 
 and responds with the files that begin with those.
 """
 
-from __future__ import annotations
-
 import re
 import warnings
 from typing import Collection

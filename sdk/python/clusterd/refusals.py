@@ -4,12 +4,9 @@ A new value is always refused. But an earlier release, or earlier code, may have
 function did then. So the journal decides until the first new refusal, which is recorded as the change REFUSED.
 """
 
-from __future__ import annotations
+from typing import Callable
 
-from typing import TYPE_CHECKING, Callable
-
-if TYPE_CHECKING:
-    from .execution import Execution
+lazy from .execution import Execution
 
 REFUSED = "clusterd:refused-value"
 EARLIER = "clusterd:refused"  # The changes with which releases 0.4 to 0.10 recorded a refusal begin like this.

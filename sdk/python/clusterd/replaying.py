@@ -1,7 +1,5 @@
 """`Worker.replay`: runs a workflow function against the journal of an instance, for a debugger or a regression test."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Mapping
 from pathlib import Path

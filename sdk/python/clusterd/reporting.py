@@ -1,12 +1,10 @@
 """Tells `Middleware.failed` of a worker's failures. The hooks run in other threads, so they cannot hold up any call."""
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 import functools
 import threading
-from typing import TYPE_CHECKING, Any, Sequence
+from typing import Any, Sequence
 
 from .attempt_context import separate
 from .django_connections import released
@@ -15,9 +13,7 @@ from .json_text import parse_json
 from .logs import log
 from .middleware import Failure, Middleware, with_failure_hook
 from .threads import in_thread
-
-if TYPE_CHECKING:
-    from .calls import Call, Result
+lazy from .calls import Call, Result
 
 PATIENCE_SECONDS = 5.0
 

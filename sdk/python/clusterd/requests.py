@@ -1,8 +1,6 @@
 """A request as its workflow function sees it: a signal whose sender waits for one reply."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any, Generic, Mapping, TypeVar
+from typing import Any, Mapping
 
 from .errors import MESSAGE_CHARACTERS, Error, storable
 from .failures import MEMBER_BYTES
@@ -10,14 +8,10 @@ from .json_text import encode_value
 from .masking import mask_json
 from .refusals import refuses
 from .sending import pack, pack_bare
-
-if TYPE_CHECKING:
-    from .execution import Execution
-
-T = TypeVar("T")
+lazy from .execution import Execution
 
 
-class Request(Generic[T]):
+class Request[T]:
     """What `ctx.request` gives. The function may run steps before it replies.
 
     `name` and `value` are what the caller has sent, and `traceparent` its trace context, if any. If it has sent a plain

@@ -1,7 +1,5 @@
 """Decides when a worker has to make way for a new process, and ends the old one."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import sys

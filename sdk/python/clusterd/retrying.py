@@ -4,16 +4,12 @@ An operation handles an error if an `except` or `finally` block issues it for th
 the failure has cancelled. Other operations after the failure are parallel to it, and a retry keeps them.
 """
 
-from __future__ import annotations
-
 import dis
-from typing import TYPE_CHECKING, Any, Iterator
+from typing import Any, Iterator
 
 from .errors import leaves
 from .loop import HANDLED
-
-if TYPE_CHECKING:
-    from .operations import Operation
+lazy from .operations import Operation
 
 FAILED_AT = "_clusterd_failed_at"
 IN_CLEAN_UP = "_clusterd_in_clean_up"

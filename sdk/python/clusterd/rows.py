@@ -1,7 +1,5 @@
 """The rows of SQLAlchemy and SQLModel, which travel as their columns. This module does not import either library."""
 
-from __future__ import annotations
-
 import contextlib
 import sys
 from typing import Any, Collection

@@ -1,7 +1,5 @@
 """The scalars of NumPy and the times and missing values of pandas. A program with one has imported its library."""
 
-from __future__ import annotations
-
 import copy
 import sys
 from typing import Any

@@ -5,8 +5,6 @@ record once as its own class, and refuses it if the copy differs. What only its 
 `ctx.run`, takes `pack_exact` and `unpack_exact`.
 """
 
-from __future__ import annotations
-
 import enum
 import json
 import sys

@@ -1,7 +1,5 @@
 """What is worked out once for each dataclass, named tuple and pydantic model, and how such a record is built."""
 
-from __future__ import annotations
-
 import contextlib
 import copy
 import dataclasses

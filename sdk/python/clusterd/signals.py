@@ -1,7 +1,5 @@
 """Lets SIGTERM and SIGINT stop a worker, while the processes that its steps fork react to them as usual."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 import os

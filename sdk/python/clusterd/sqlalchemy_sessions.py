@@ -4,8 +4,6 @@ A session writes its objects as late as its commit. So that commit, and never th
 that records a step's result.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import inspect

@@ -1,7 +1,5 @@
 """The options of a workflow or task that say when it starts, and what its failure starts."""
 
-from __future__ import annotations
-
 from typing import Any, Callable, Literal, Sequence, TypedDict
 
 from .definitions import definition_of

@@ -4,15 +4,13 @@ A step that blocks the program's loop therefore holds up only other async steps.
 functions and steps in threads go on, and the worker can say which step is the cause.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import functools
 import sys
 import threading
 import traceback
-from typing import TYPE_CHECKING, Any, Callable, Coroutine, Iterator, TypeVar
+from typing import Any, Callable, Coroutine, Iterator
 
 from .asyncio_private import catch_exits, running_loop
 from .logs import Public, log, warn
@@ -20,18 +18,14 @@ from .signals import is_from_handler, may_be_ctrl_c
 from .step_threads import StepThreads, current_threads, separate_threads
 from .threads import Mailbox, in_thread, notify
 from .worker_loop import WorkerLoop
-
-if TYPE_CHECKING:
-    from .calls import Attempt, Call
-
-T = TypeVar("T")
+lazy from .calls import Attempt, Call
 
 TICK_SECONDS = 0.5
 BLOCKED_TICKS = 4
 PATIENCE_SECONDS = 0.01  # The longest time for which a step that blocks can hold back the results of its batch.
 
 
-async def _without_exit(coroutine: Coroutine[Any, Any, T]) -> T:
+async def _without_exit[T](coroutine: Coroutine[Any, Any, T]) -> T:
     try:
         return await coroutine
     except SystemExit as error:

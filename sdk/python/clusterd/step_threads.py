@@ -4,18 +4,15 @@ Cancelling an attempt does not stop its threads. In the one small pool that asyn
 hang would block those of all other attempts, and their lookups of host names too.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 import decimal
 import functools
 from concurrent.futures import Future, ThreadPoolExecutor
-from typing import Any, Callable, TypeVar
+from typing import Any, Callable
 
 from .asyncio_private import default_executor, is_made_by_asyncio
 
-T = TypeVar("T")
 
 # It is set in an async attempt, and in the tasks and callbacks that the attempt starts.
 current_threads: contextvars.ContextVar[StepThreads | None] = contextvars.ContextVar("clusterd_threads", default=None)
@@ -47,7 +44,7 @@ class StepThreads:
             callback()
 
 
-def _with_decimals(decimals: decimal.Context, function: Callable[..., T], /, *args: Any, **kwargs: Any) -> T:
+def _with_decimals[T](decimals: decimal.Context, function: Callable[..., T], /, *args: Any, **kwargs: Any) -> T:
     """`run_in_executor` passes no context on, and the thread serves other attempts later."""
     decimal.setcontext(decimals)
     return function(*args, **kwargs)
@@ -61,7 +58,7 @@ class _Executor(ThreadPoolExecutor):
         self._shared = previous or ThreadPoolExecutor(thread_name_prefix="asyncio")
         self._idle: list[ThreadPoolExecutor] = []
 
-    def submit(self, function: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
+    def submit[T](self, function: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
         step = current_threads.get()
         if step is None or step.has_ended:
             return self._shared.submit(function, *args, **kwargs)

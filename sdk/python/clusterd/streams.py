@@ -4,8 +4,6 @@ Each attempt or activation has an Output, to which any thread may write. The wor
 flight, and gathers the chunks of all outputs meanwhile. A result is reported only when its output is empty.
 """
 
-from __future__ import annotations
-
 import asyncio
 import collections
 import functools

@@ -4,19 +4,15 @@ The one that was entered last applies in every thread, because a step may use th
 same time also find theirs in a context variable.
 """
 
-from __future__ import annotations
-
 import contextlib
 import contextvars
 import copy
 import weakref
-from typing import TYPE_CHECKING, Iterator
+from typing import Iterator
 
 from .errors import APIError
 from .logs import log
-
-if TYPE_CHECKING:
-    from .transport import Transport
+lazy from .transport import Transport
 
 _entered: list[Transport] = []
 _own: contextvars.ContextVar[Transport | None] = contextvars.ContextVar("clusterd_surroundings", default=None)

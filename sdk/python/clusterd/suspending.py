@@ -3,22 +3,19 @@
 Such a call is a generator. It sends blocking requests, and yields a future whenever it has to wait without one.
 """
 
-from __future__ import annotations
-
 import asyncio
 import concurrent.futures
 import contextlib
 import contextvars
 import functools
 import threading
-from typing import Any, Generator, Optional, Tuple, TypeVar, cast
+from typing import Any, Generator, cast
 
 from .threads import in_thread, notify
 from .transport import Interruption, interruption
 
-T = TypeVar("T")
-Pause = Tuple["concurrent.futures.Future[Any]", Optional[float]]  # With the longest time to wait for it.
-Suspending = Generator[Pause, None, T]
+type Pause = tuple[concurrent.futures.Future[Any], float | None]  # With the longest time to wait for it.
+type Suspending[T] = Generator[Pause, None, T]
 
 
 def _advance(call: Suspending[Any]) -> tuple[Pause | None, Any]:
@@ -28,7 +25,7 @@ def _advance(call: Suspending[Any]) -> tuple[Pause | None, Any]:
         return None, end.value
 
 
-def complete(call: Suspending[T]) -> T:
+def complete[T](call: Suspending[T]) -> T:
     with contextlib.closing(call):
         while True:
             pause, result = _advance(call)
@@ -48,7 +45,7 @@ async def _sleep(future: concurrent.futures.Future[Any], seconds: float | None) 
             timer.cancel()
 
 
-async def complete_async(call: Suspending[T]) -> T:
+async def complete_async[T](call: Suspending[T]) -> T:
     context, stop, running = contextvars.copy_context(), Interruption(), threading.Lock()
     context.run(interruption.set, stop)
 

@@ -1,9 +1,7 @@
 """How a client or a workflow function names an instance, and describes what to start, label or link to."""
 
-from __future__ import annotations
-
 import re
-from typing import Any, Awaitable, Callable, Mapping, NamedTuple, Union
+from typing import Any, Awaitable, Callable, Mapping, NamedTuple
 
 from .transport import Seconds, duration
 from .writing import to_json
@@ -40,7 +38,7 @@ class Start:
         self.options = options
 
 
-Instance = Union[int, Key]
+type Instance = int | Key
 
 
 def key_for_start(instance: Instance) -> str:

@@ -4,8 +4,6 @@ Unlike asyncio.to_thread, there is no limit on the number of threads, and a stuc
 alive. A thread that has finished waits a while for more work, because starting one costs more than a short step.
 """
 
-from __future__ import annotations
-
 import asyncio
 import collections
 import contextvars
@@ -13,14 +11,13 @@ import functools
 import os
 import queue
 import threading
-from typing import Any, Callable, Tuple, TypeVar
+from typing import Any, Callable
 
 from .loop import in_workflow, nondeterminism
 from .worker_loop import WorkerLoop
 
-T = TypeVar("T")
-Work = Tuple[Callable[[], None], "Mailbox"]
-Ended = Callable[[Any], object]  # Is called on the event loop, with a function's result or exception.
+type Work = tuple[Callable[[], None], Mailbox]
+type Ended = Callable[[Any], object]  # Is called on the event loop, with a function's result or exception.
 
 IDLE_SECONDS = 10.0
 PATIENCE_SECONDS = 0.25
@@ -109,7 +106,7 @@ def _outcome_of(function: Callable[[], Any]) -> Any:
         return error
 
 
-def in_thread(function: Callable[[], T]) -> asyncio.Future[T]:
+def in_thread[T](function: Callable[[], T]) -> asyncio.Future[T]:
     """Calls `function` in another thread, with the caller's context variables."""
     if in_workflow():
         raise nondeterminism(

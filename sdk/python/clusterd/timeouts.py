@@ -3,17 +3,13 @@
 Nearly all timeouts of a worker are removed before they end. With a timer for each, that would cost more than the step.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import time
-from typing import Callable, Generic, TypeVar
-
-T = TypeVar("T")
+from typing import Callable
 
 
-class Timeouts(Generic[T]):
+class Timeouts[T]:
     """Calls `expire` with each item whose time, on the monotonic clock, comes before it is removed."""
 
     def __init__(self, expire: Callable[[T], object]) -> None:

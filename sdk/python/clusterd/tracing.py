@@ -9,8 +9,6 @@ uses it as the parent of steps and children. The worker whose answer ends the in
 has recorded that answer.
 """
 
-from __future__ import annotations
-
 import contextlib
 import copy
 import functools

@@ -1,12 +1,9 @@
 """Sends HTTP requests to a cluster. It reuses connections, prefers the leader, and retries when a node fails."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import contextvars
 import datetime
-import http.client
 import json
 import math
 import os
@@ -20,7 +17,7 @@ import time
 import urllib.parse
 import weakref
 from pathlib import Path
-from typing import Any, Callable, ContextManager, Iterator, Mapping, Sequence, TypeVar, Union
+from typing import Any, Callable, ContextManager, Iterator, Mapping, Sequence
 
 from .connection import Connection, Response
 from .contexts import Trust
@@ -31,8 +28,7 @@ from .logs import Public, log
 from .loop import note_request
 from .monitor import INTERVAL_SECONDS, Monitor
 
-T = TypeVar("T")
-Seconds = Union[float, datetime.timedelta]
+type Seconds = float | datetime.timedelta
 
 POLL_SECONDS = 20.0
 CONNECT_SECONDS = 3.0
@@ -48,7 +44,7 @@ PADDING = {"Clusterd-Padding": "x" * 1500}  # A probe and its response then need
 UNAVAILABLE_HEADER = "Clusterd-Unavailable"
 MISSES_MAX = 64  # Attempts in a row that do not reach a node, after which it is taken to have left its load balancer.
 GATEWAY_SECONDS = 2.0  # The same for a proxy's errors, which may be slow. A worker has 3 s to replace a dead node.
-FAILURES = (OSError, http.client.HTTPException, APIError)
+FAILURES = (OSError, APIError)
 
 _jitter = random.SystemRandom()  # Leaves the program's own random sequence alone.
 _transports: weakref.WeakSet[Transport] = weakref.WeakSet()
@@ -209,6 +205,8 @@ class Node:
         parts = urllib.parse.urlsplit(self.url)
         if parts.scheme not in ("http", "https") or not parts.hostname or parts.port == 0:
             raise ValueError(f"{url!r} is not an http or https URL")
+        if "@" in parts.netloc:
+            raise ValueError(f"the URL of {parts.hostname} has a user name; remove it, and pass a token instead")
         self.prefix = parts.path.rstrip("/")
         self._host = parts.netloc
         self._context = (self._given_context or ssl.create_default_context()) if parts.scheme == "https" else None
@@ -516,7 +514,7 @@ class Transport:
             raise
         return exchange
 
-    def retry(self, attempt: Callable[[Node], T]) -> T:
+    def retry[T](self, attempt: Callable[[Node], T]) -> T:
         """Calls `attempt` until it succeeds or fails permanently, for up to `retry_for` seconds of failures."""
         outage = None
         while True:

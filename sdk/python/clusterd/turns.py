@@ -4,8 +4,6 @@ A function that loops or blocks therefore does not stop the worker's polls. If t
 thread is left behind, and its instance is refused until that thread has returned.
 """
 
-from __future__ import annotations
-
 import asyncio
 import functools
 from typing import Awaitable, Callable

@@ -1,7 +1,5 @@
 """Refuses JSON without types if it does not tell which class of a union its sender meant."""
 
-from __future__ import annotations
-
 import contextlib
 import typing
 from typing import Any, Callable
@@ -11,7 +9,7 @@ from .comparison import records_with_data, unknown_members
 from .values import Refusal
 from .writing import to_json
 
-Read = Callable[[Any, Any], Any]  # It gets JSON and an annotation.
+type Read = Callable[[Any, Any], Any]  # It gets JSON and an annotation.
 
 
 def is_class(kind: Any) -> bool:

@@ -4,8 +4,6 @@ writing.py turns a value into JSON and its types, and reading.py turns both into
 docs/reference/value-types.md has the format, which the TypeScript SDK shares.
 """
 
-from __future__ import annotations
-
 import base64
 import collections.abc
 import dataclasses

@@ -4,8 +4,6 @@ The first waits each hold a request open, which is fastest. The others share a t
 have finished.
 """
 
-from __future__ import annotations
-
 import contextvars
 import copy
 import math
@@ -14,15 +12,14 @@ import threading
 import time
 import weakref
 from concurrent.futures import Future
-from typing import Any, Callable, Dict, TypeVar
+from typing import Any, Callable
 
 from .errors import UnavailableError, UnavailableInTime
 from .json_text import encode
 from .suspending import Suspending
 from .transport import GRACE_SECONDS, Transport, duration, poll_seconds, with_query
 
-T = TypeVar("T")
-Row = Dict[str, Any]
+type Row = dict[str, Any]
 
 HELD_MAX = 64
 TURNS_MAX = 32
@@ -74,7 +71,7 @@ class Turns(Line):
 
     _taken = 0
 
-    def take(self, transport: Transport, deadline: float, send: Callable[[], T]) -> Suspending[T]:
+    def take[T](self, transport: Transport, deadline: float, send: Callable[[], T]) -> Suspending[T]:
         waiter = Waiter(deadline)
         try:
             with self._lock:
@@ -96,7 +93,7 @@ class Turns(Line):
             self._taken += 1
             self._settle(next(iter(self._waiters)), True)
 
-    def _send(self, transport: Transport, send: Callable[[], T]) -> T:
+    def _send[T](self, transport: Transport, send: Callable[[], T]) -> T:
         try:
             return send()
         except UnavailableError as error:
@@ -176,7 +173,7 @@ class Wait:
         by_process = {} if transport.is_simulated else _shared.setdefault(transport, {})
         self._shared = by_process.get(os.getpid()) or by_process.setdefault(os.getpid(), Shared())
 
-    def _hold(self, send: Callable[[float], T]) -> T | None:
+    def _hold[T](self, send: Callable[[float], T]) -> T | None:
         if not self._shared.held.acquire(blocking=False):
             return None
         try:
@@ -187,7 +184,7 @@ class Wait:
     def _get(self, path: str, wait: float, headers: dict[str, str] | None = None) -> Row:
         return dict(self._transport.request("GET", with_query(path, wait=duration(wait)), None, headers, wait=wait))
 
-    def write(self, send: Callable[[float], T]) -> Suspending[T]:
+    def write[T](self, send: Callable[[float], T]) -> Suspending[T]:
         """Sends a start or a request. `send` gets the seconds for which it may hold its connection."""
         if (response := self._hold(send)) is not None:
             return response

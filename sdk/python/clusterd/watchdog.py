@@ -4,8 +4,6 @@ The interruption is an exception, which Python raises between two statements. It
 Python. The worker then leaves that thread behind, and runs the other functions in a new one.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import os
@@ -13,11 +11,9 @@ import sys
 import threading
 import time
 import traceback
-from typing import Any, Callable, TypeVar
+from typing import Any, Callable
 
 from .json_text import encode
-
-T = TypeVar("T")
 
 TICK_SECONDS = 0.5
 TICKS = 10  # Counting ticks, unlike reading a clock, does not blame the function when the whole process is suspended.
@@ -81,7 +77,7 @@ _watched: dict[int, Watch] = {}
 _thread: threading.Thread | None = None
 
 
-def with_own_limit(convert: Callable[..., T]) -> Callable[..., T]:
+def with_own_limit[T](convert: Callable[..., T]) -> Callable[..., T]:
     """Decorates a method that converts its first argument, so that its time does not count as the function's."""
     @functools.wraps(convert)
     def timed(self: object, data: Any, *args: Any, **named: Any) -> T:

@@ -1,10 +1,8 @@
 """Follows keys, elections and members with long polls. A poll names its position, so any node can serve the next."""
 
-from __future__ import annotations
-
 import base64
 import itertools
-from typing import Any, Dict, Iterator, NamedTuple
+from typing import Any, Iterator, NamedTuple
 
 from .errors import APIError
 from .threads import stop_if_cancelled
@@ -12,7 +10,7 @@ from .transport import Transport, duration, with_query
 
 WAIT_SECONDS = 5.0  # The leader confirms each poll, so a node that is cut off holds a watch no longer than this.
 
-Item = Dict[str, Any]  # A key or a change, as in the HTTP API.
+type Item = dict[str, Any]  # A key or a change, as in the HTTP API.
 
 
 class Changes(NamedTuple):

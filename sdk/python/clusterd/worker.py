@@ -1,7 +1,5 @@
 """The worker: Python functions that are workflows, their steps, or the processes of .flow files."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import functools
@@ -9,14 +7,14 @@ import gc
 import inspect
 import multiprocessing
 import os
-from typing import TYPE_CHECKING, Any, Awaitable, Callable, Literal, NamedTuple, Sequence, TypeVar, Unpack, overload
+from typing import Any, Awaitable, Callable, Literal, NamedTuple, Sequence, Unpack, overload
 
 from . import logs, replaying, retirement, signals
 from .attempt_context import share_decimals
 from .checking import Warnings, check_instance
 from .client import Client
 from .context import optional_ms
-from .definitions import Definition, Schedule, attach, derive_name, guarded, loose_declaration
+from .definitions import Definition, Schedule, Task, attach, derive_name, guarded, loose_declaration
 from .digests import digest
 from .errors import APIError, Error, UnavailableError
 from .json_text import encode
@@ -29,12 +27,6 @@ from .step_loop import StepLoop, serve_beside
 from .step_threads import separate_threads
 from .threads import in_thread, notify
 from .transport import Seconds
-
-if TYPE_CHECKING:
-    from .definitions import Task
-
-Function = TypeVar("Function", bound=Callable[..., Any])
-Workflow = TypeVar("Workflow", bound=Callable[..., Awaitable[Any]])
 
 MAYBE_RENAMED = "warning: %s %d: %s; if you have renamed that field, do not deploy yet; a strict check fails for this"
 
@@ -143,16 +135,14 @@ class Worker:
         return register(target) if callable(target) else register
 
     @overload
-    def workflow(self, function: Workflow, /, *, name: str | None = ...) -> Workflow:
-        ...
+    def workflow[F: Callable[..., Awaitable[Any]]](self, function: F, /, *, name: str | None = ...) -> F: ...
 
     @overload
-    def workflow(
+    def workflow[F: Callable[..., Awaitable[Any]]](
         self, target: str | None = None, /, *, name: str | None = ...,
         schedule: str | Schedule | None = ..., pinned: bool = ...,
         move: Literal["automatic", "never"] | None = ..., **rules: Unpack[StartRules],
-    ) -> Callable[[Workflow], Workflow]:
-        ...
+    ) -> Callable[[F], F]: ...
 
     def workflow(
         self, target: Any = None, /, *, schedule: str | Schedule | None = None, pinned: bool = False,
@@ -194,18 +184,16 @@ class Worker:
         return self._decorate("workflow", target, name, settings)
 
     @overload
-    def step(self, function: Function, /, *, name: str | None = ...) -> Function:
-        ...
+    def step[F: Callable[..., Any]](self, function: F, /, *, name: str | None = ...) -> F: ...
 
     @overload
-    def step(
+    def step[F: Callable[..., Any]](
         self, target: str | None = None, /, *, name: str | None = ...,
         retries: int | None = ..., timeout: Seconds | None = ...,
         start_timeout: Seconds | None = ..., heartbeat: Seconds | None = ..., backoff: Seconds | None = ...,
         backoff_max: Seconds | None = ..., concurrency: int | None = ..., rate: str | None = ...,
         limit_by: str | None = ..., jitter: bool = ...,
-    ) -> Callable[[Function], Function]:
-        ...
+    ) -> Callable[[F], F]: ...
 
     def step(
         self, target: Any = None, /, *, retries: int | None = None, timeout: Seconds | None = None,
@@ -236,15 +224,13 @@ class Worker:
         ))
 
     @overload
-    def task[**P, R](self, function: Callable[P, R], /) -> Task[P, R]:
-        ...
+    def task[**P, R](self, function: Callable[P, R], /) -> Task[P, R]: ...
 
     @overload
     def task[**P, R](
         self, target: str | None = None, /, *, name: str | None = ...,
         schedule: str | Schedule | None = ..., **settings: Any
-    ) -> Callable[[Callable[P, R]], Task[P, R]]:
-        ...
+    ) -> Callable[[Callable[P, R]], Task[P, R]]: ...
 
     def task(
         self, target: Any = None, /, *, schedule: str | Schedule | None = None, name: str | None = None, **settings: Any
@@ -261,12 +247,12 @@ class Worker:
         return self._decorate("task", target, name, {**_step_settings(**settings), **_scheduled(schedule), **triggers})
 
     @overload
-    def process(self, target: str | None = None, /, *, name: str | None = ...) -> Callable[[Function], Function]:
-        ...
+    def process[F: Callable[..., Any]](
+        self, target: str | None = None, /, *, name: str | None = ...
+    ) -> Callable[[F], F]: ...
 
     @overload
-    def process(self, function: Function, /, *, name: str | None = ...) -> Function:
-        ...
+    def process[F: Callable[..., Any]](self, function: F, /, *, name: str | None = ...) -> F: ...
 
     def process(self, target: Any = None, /, *, name: str | None = None) -> Any:
         """A decorator for a function that serves a process of a .flow file, with plain JSON as keyword arguments.

@@ -5,8 +5,6 @@ that belongs to a fourth would have to be woken between each two. This loop has 
 finished a batch of work runs the callbacks itself, under a lock. The loop's own thread only waits for timers.
 """
 
-from __future__ import annotations
-
 import asyncio
 import collections
 import contextvars
@@ -14,12 +12,11 @@ import math
 import os
 import threading
 import time
-from typing import TYPE_CHECKING, Any, Callable, Coroutine, TypeVar
+from typing import TYPE_CHECKING, Any, Callable, Coroutine
 
 from .asyncio_private import run_as
 from .logs import log
 
-T = TypeVar("T")
 
 if TYPE_CHECKING:
     _Base = Any  # The abstract methods that are missing here raise NotImplementedError.
@@ -129,7 +126,7 @@ class WorkerLoop(BareLoop):
     def create_future(self) -> asyncio.Future[Any]:
         return asyncio.Future(loop=self)
 
-    def create_task(self, coroutine: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    def create_task[T](self, coroutine: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         return asyncio.Task(coroutine, loop=self)
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:

@@ -5,8 +5,6 @@ once, so the types of a long list are short. A `Writer` gives the JSON that ever
 itself. An `ExactWriter` serves values that only their own program reads, and restores records without their validators.
 """
 
-from __future__ import annotations
-
 import collections.abc
 import contextlib
 import datetime
@@ -15,7 +13,7 @@ import json
 import math
 import typing
 import zoneinfo
-from typing import Any, Callable, Iterable, Mapping, Sequence, Tuple, Union
+from typing import Any, Callable, Iterable, Mapping, Sequence
 
 from . import records, rows, scalars, values
 from .converters import Converter, converter_for
@@ -23,8 +21,8 @@ from .records import ATOMS
 from .shapes import Shape, shape_of
 from .values import AGAIN, ENCODINGS, ENCODINGS_OF, MILLISECOND, OWN, TEXTS, UNSTORABLE, Refusal
 
-Type = Union[None, str, int]
-Written = Tuple[Any, Type]
+type Type = str | int | None
+type Written = tuple[Any, Type]
 
 NAMED_MEMBERS = 32  # The cluster may add defaults to an object, so a small one names each member that has a type.
 ROW_ADVICE = "send its key, or a model of the fields that you need"

@@ -3,8 +3,6 @@
 Usage: delay_relay.py MILLISECONDS
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import sys

@@ -10,8 +10,6 @@ WORK/NAME.mode changes what is sent to the node: "alter" flips a bit after the h
 twice, and "downgrade" breaks the first TLS record, so that the node replies in plain text.
 """
 
-from __future__ import annotations
-
 import itertools
 import resource
 import selectors

@@ -3,8 +3,6 @@
     hq.py array|chains COUNT STEP
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import time

@@ -6,8 +6,6 @@ Creates a TUN device for each IPv4 address. A packet that is sent through any of
 device of its destination. The caller moves the devices into the hosts' namespaces.
 """
 
-from __future__ import annotations
-
 import collections
 import contextlib
 import fcntl

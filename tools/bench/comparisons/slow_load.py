@@ -5,8 +5,6 @@ second on one connection, so that a change in the machine's speed affects all al
 It uses a bare socket, because the time of an HTTP library would count five times in `writes`.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import socket

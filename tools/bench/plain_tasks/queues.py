@@ -7,8 +7,6 @@ PROCESSES is the number of the worker's child processes, and each task first com
 The argument is a value of payloads.py. Celery sends a model as a dictionary, which the task validates.
 """
 
-from __future__ import annotations
-
 import concurrent.futures
 import multiprocessing
 import os

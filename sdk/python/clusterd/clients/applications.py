@@ -1,7 +1,5 @@
 """The client's methods for an application in front of workflows: requests, streams and links."""
 
-from __future__ import annotations
-
 import time
 from typing import Any, Awaitable, Callable, Iterator
 

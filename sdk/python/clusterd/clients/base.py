@@ -1,13 +1,11 @@
 """What the parts of the client share: the connection, the names of instances, and paging."""
 
-from __future__ import annotations
-
 import base64
 import functools
 import os
 import warnings
 from pathlib import Path
-from typing import Any, Callable, Iterator, Mapping, Sequence, Union, cast
+from typing import Any, Callable, Iterator, Mapping, Sequence, cast
 
 from .. import surroundings
 from ..coding import ENVELOPE, Codec, Coder
@@ -20,7 +18,7 @@ from ..targets import Instance, Key
 from ..transport import Transport, quote, with_query
 from ..waits import OPTIONAL
 
-StrPath = Union[str, "os.PathLike[str]"]
+type StrPath = str | os.PathLike[str]
 
 
 def warn_about(response: Any) -> Any:

@@ -1,7 +1,5 @@
 """The client's methods for leases, watches, elections, members and topics."""
 
-from __future__ import annotations
-
 import time
 from typing import Any, Iterator
 

@@ -1,7 +1,5 @@
 """The client's methods for the RPC services of extensions, and for the store, which is one of them."""
 
-from __future__ import annotations
-
 import time
 from typing import Iterable, Iterator, Mapping
 

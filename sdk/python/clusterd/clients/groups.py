@@ -1,7 +1,5 @@
 """The client's methods for many instances: the filter, bulk actions, the limits of queues, and schedules."""
 
-from __future__ import annotations
-
 import dataclasses
 import datetime
 from typing import Any, Awaitable, Callable, Iterator, Mapping

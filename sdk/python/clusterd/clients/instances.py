@@ -1,7 +1,5 @@
 """The client's methods that read, signal and control one instance."""
 
-from __future__ import annotations
-
 import warnings
 from typing import Any, Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """The client's methods for jobs. A job is given by its id, or by a name, which means the newest job of that name."""
 
-from __future__ import annotations
-
 import time
 from typing import Any, Iterator, Mapping
 

@@ -1,18 +1,15 @@
 """The client's methods that register and start workflows, and wait for their results."""
 
-from __future__ import annotations
-
 import contextlib
 import datetime
 import itertools
 import time
 from typing import (
-    TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, Generic, Iterable, Mapping, NamedTuple, Sequence, TypeVar, cast,
-    overload,
+    Any, Awaitable, Callable, Coroutine, Iterable, Mapping, NamedTuple, Sequence, TypedDict, Unpack, cast, overload,
 )
 
 from .. import surroundings
-from ..definitions import Arguments, Target, definition_of, target_of
+from ..definitions import Arguments, Target, Task, definition_of, target_of
 from ..errors import APIError, Error
 from ..failures import workflow_error
 from ..json_text import encode
@@ -23,19 +20,33 @@ from ..transport import Seconds, duration, quote, time_limit, timestamp, with_qu
 from ..waits import Wait
 from ..writing import to_json
 from .base import Base, StrPath, as_text, body_of, pass_on_warning, warn_about
-
-if TYPE_CHECKING:
-    from ..context import Context
-    from ..definitions import Task
-
-A = TypeVar("A")
-B = TypeVar("B")
-C = TypeVar("C")
-R = TypeVar("R")
-T = TypeVar("T")
+lazy from ..context import Context
 
 BATCH_STARTS = 1000
 BATCH_BYTES = 2 << 20  # After which a request takes no further start.
+
+
+class StartOptions(TypedDict, total=False):
+    key: str
+    version: int | None
+    priority: int | None
+    queue: str | None
+    delay: Seconds | None
+    at: datetime.datetime | None
+    reuse_key: bool
+    signal: Signal | None
+    labels: Mapping[str, str] | None
+    deadline: Seconds | None
+    debounce: Seconds | None
+    debounce_max: Seconds | None
+    release_files: bool
+    resume: bool
+    rerun: str | Sequence[str]
+    no_cache: bool
+
+
+class RunOptions(StartOptions, total=False):
+    timeout: float | None
 
 
 class Started(NamedTuple):
@@ -77,70 +88,37 @@ def prepare_start(
     }
 
 
-class Starting(Generic[R]):
+class Starting[R]:
     """The signatures of `start`, which Client and AsyncClient share."""
 
     _start: Callable[..., tuple[dict[str, Any], Any]]
 
     @overload
-    def start(
-        self, workflow: Callable[[Context], Awaitable[T]], /, *, key: str = ..., version: int | None = ...,
-        priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
-        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ..., release_files: bool = ...,
-        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
+    def start(self, workflow: Callable[[Context], Awaitable[Any]], /, **options: Unpack[StartOptions]) -> R: ...
+
+    @overload
+    def start[A](
+        self, workflow: Callable[[Context, A], Awaitable[Any]], a: A, /, **options: Unpack[StartOptions]
+    ) -> R: ...
+
+    @overload
+    def start[A, B](
+        self, workflow: Callable[[Context, A, B], Awaitable[Any]], a: A, b: B, /, **options: Unpack[StartOptions]
+    ) -> R: ...
+
+    @overload
+    def start[A, B, C](
+        self, workflow: Callable[[Context, A, B, C], Awaitable[Any]], a: A, b: B, c: C, /,
+        **options: Unpack[StartOptions]
     ) -> R: ...
 
     @overload
     def start(
-        self, workflow: Callable[[Context, A], Awaitable[T]], a: A, /, *, key: str = ..., version: int | None = ...,
-        priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
-        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ..., release_files: bool = ...,
-        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
+        self, workflow: Callable[..., Awaitable[Any]], /, *, named: Arguments, **options: Unpack[StartOptions]
     ) -> R: ...
 
     @overload
-    def start(
-        self, workflow: Callable[[Context, A, B], Awaitable[T]], a: A, b: B, /, *, key: str = ...,
-        version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
-        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ..., release_files: bool = ...,
-        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
-    ) -> R: ...
-
-    @overload
-    def start(
-        self, workflow: Callable[[Context, A, B, C], Awaitable[T]], a: A, b: B, c: C, /, *, key: str = ...,
-        version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
-        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ..., release_files: bool = ...,
-        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
-    ) -> R: ...
-
-    @overload
-    def start(
-        self, workflow: Callable[..., Awaitable[T]], /, *, named: Arguments, key: str = ..., version: int | None = ...,
-        priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
-        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ..., release_files: bool = ...,
-        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
-    ) -> R: ...
-
-    @overload
-    def start(
-        self, workflow: str, args: Arguments | None = None, *, key: str = ..., version: int | None = ...,
-        priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
-        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ..., release_files: bool = ...,
-        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
-    ) -> R: ...
+    def start(self, workflow: str, args: Arguments | None = None, **options: Unpack[StartOptions]) -> R: ...
 
     @overload
     def start(self, workflow: Task[..., Any], args: Any = ..., *more: Any, **options: Any) -> R: ...
@@ -279,70 +257,36 @@ class Starts(Base, Starting[int]):
         return Started(row["id"], row["started"])
 
     @overload
-    def run(
-        self, workflow: Callable[[Context], Awaitable[T]], /, *, timeout: float | None = ..., key: str = ...,
-        version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
-        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ..., release_files: bool = ...,
-        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
+    def run[T](self, workflow: Callable[[Context], Awaitable[T]], /, **options: Unpack[RunOptions]) -> T: ...
+
+    @overload
+    def run[A, T](
+        self, workflow: Callable[[Context, A], Awaitable[T]], a: A, /, **options: Unpack[RunOptions]
     ) -> T: ...
 
     @overload
-    def run(
-        self, workflow: Callable[[Context, A], Awaitable[T]], a: A, /, *, timeout: float | None = ..., key: str = ...,
-        version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
-        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ..., release_files: bool = ...,
-        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
+    def run[A, B, T](
+        self, workflow: Callable[[Context, A, B], Awaitable[T]], a: A, b: B, /, **options: Unpack[RunOptions]
     ) -> T: ...
 
     @overload
-    def run(
-        self, workflow: Callable[[Context, A, B], Awaitable[T]], a: A, b: B, /, *, timeout: float | None = ...,
-        key: str = ..., version: int | None = ..., priority: int | None = ..., queue: str | None = ...,
-        delay: Seconds | None = ..., at: datetime.datetime | None = ..., reuse_key: bool = ...,
-        signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...,
-        debounce: Seconds | None = ..., debounce_max: Seconds | None = ..., release_files: bool = ...,
-        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
+    def run[A, B, C, T](
+        self, workflow: Callable[[Context, A, B, C], Awaitable[T]], a: A, b: B, c: C, /, **options: Unpack[RunOptions]
     ) -> T: ...
 
     @overload
-    def run(
-        self, workflow: Callable[[Context, A, B, C], Awaitable[T]], a: A, b: B, c: C, /, *, timeout: float | None = ...,
-        key: str = ..., version: int | None = ..., priority: int | None = ..., queue: str | None = ...,
-        delay: Seconds | None = ..., at: datetime.datetime | None = ..., reuse_key: bool = ...,
-        signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...,
-        debounce: Seconds | None = ..., debounce_max: Seconds | None = ..., release_files: bool = ...,
-        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
+    def run[T](
+        self, workflow: Callable[..., Awaitable[T]], /, *, named: Arguments, **options: Unpack[RunOptions]
     ) -> T: ...
 
     @overload
-    def run(
-        self, workflow: Callable[..., Awaitable[T]], /, *, named: Arguments, timeout: float | None = ...,
-        key: str = ..., version: int | None = ..., priority: int | None = ..., queue: str | None = ...,
-        delay: Seconds | None = ..., at: datetime.datetime | None = ..., reuse_key: bool = ...,
-        signal: Signal | None = ..., labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ...,
-        debounce: Seconds | None = ..., debounce_max: Seconds | None = ..., release_files: bool = ...,
-        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
-    ) -> T: ...
+    def run(self, workflow: str, args: Arguments | None = None, **options: Unpack[RunOptions]) -> Any: ...
 
     @overload
-    def run(
-        self, workflow: str, args: Arguments | None = None, *, timeout: float | None = ..., key: str = ...,
-        version: int | None = ..., priority: int | None = ..., queue: str | None = ..., delay: Seconds | None = ...,
-        at: datetime.datetime | None = ..., reuse_key: bool = ..., signal: Signal | None = ...,
-        labels: Mapping[str, str] | None = ..., deadline: Seconds | None = ..., debounce: Seconds | None = ...,
-        debounce_max: Seconds | None = ..., release_files: bool = ...,
-        resume: bool = ..., rerun: str | Sequence[str] = ..., no_cache: bool = ...
-    ) -> Any: ...
+    def run[T](self, workflow: Task[..., Coroutine[Any, Any, T]], args: Any = ..., *more: Any, **options: Any) -> T: ...
 
     @overload
-    def run(self, workflow: Task[..., Coroutine[Any, Any, T]], args: Any = ..., *more: Any, **options: Any) -> T: ...
-
-    @overload
-    def run(self, workflow: Task[..., T], args: Any = ..., *more: Any, **options: Any) -> T: ...
+    def run[T](self, workflow: Task[..., T], args: Any = ..., *more: Any, **options: Any) -> T: ...
 
     def run(
         self, workflow: Any, args: Any = ..., *more: Any, key: str = "", timeout: float | None = None, **options: Any

@@ -1,7 +1,5 @@
 """The client's methods for files, SQL, keys and locks."""
 
-from __future__ import annotations
-
 import functools
 import re
 from pathlib import Path

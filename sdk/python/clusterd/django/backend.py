@@ -1,7 +1,5 @@
 """A backend for `django.tasks` of Django 6. Each of its tasks becomes a Task of this package."""
 
-from __future__ import annotations
-
 import dataclasses
 import datetime
 import hashlib

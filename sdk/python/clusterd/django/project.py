@@ -1,7 +1,5 @@
 """What a Django project has once: the setting CLUSTERD, its client, and the tasks and workflows of all its apps."""
 
-from __future__ import annotations
-
 import functools
 import importlib
 import os

@@ -4,8 +4,6 @@ As in Celery, annotations have no effect. So a task is declared without paramete
 as the result of `ctx.run` does. So does the task's result.
 """
 
-from __future__ import annotations
-
 import contextlib
 import contextvars
 import copy

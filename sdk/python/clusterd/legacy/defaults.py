@@ -3,8 +3,6 @@
 The record is a list of [path, attribute, value], with each value in the form of a `ctx.run`'s result.
 """
 
-from __future__ import annotations
-
 import contextlib
 from typing import Any, Callable, Iterator, Mapping
 

@@ -1,21 +1,17 @@
 """Replays a value whose first delivery had no types, and reports what the function's present types would lose."""
 
-from __future__ import annotations
-
 import functools
-from typing import TYPE_CHECKING, Any, Callable, Mapping, Sequence
+from typing import Any, Callable, Mapping, Sequence
 
 from .. import limits
 from ..comparison import records_with_data, renamed_field
 from ..decoding import Delivery, note
 from ..errors import Blocked
 from . import defaults, differences, tags, verdicts
+lazy from ..execution import Execution
+lazy from ..operations import Operation
 
-if TYPE_CHECKING:
-    from ..execution import Execution
-    from ..operations import Operation
-
-Decode = Callable[[Any], Any]
+type Decode = Callable[[Any], Any]
 
 
 def decoder(delivery: Delivery) -> Decode:

@@ -5,8 +5,6 @@ may ignore a part of the input, or may not fit what was kept. Defaults and valid
 that differs from the first one is reported only if the journal shows that the code has changed.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import itertools

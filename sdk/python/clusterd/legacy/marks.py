@@ -10,8 +10,6 @@ A program that receives a record as a dictionary does not see the member UNREADA
 the list instead, so that the dictionary and a copy such as `{**row}` are refused when they are sent on.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from typing import Any, Callable

@@ -1,7 +1,5 @@
 """Records that lack fields, which release 0.10 has sent with a list of those fields, and what only its replays ask."""
 
-from __future__ import annotations
-
 import contextlib
 import contextvars
 from typing import Any, Collection, Mapping

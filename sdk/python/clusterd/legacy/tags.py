@@ -3,8 +3,6 @@
 The form EXACT has the attributes of a record. `to_json` writes tags only to compare a value with what was recorded.
 """
 
-from __future__ import annotations
-
 import collections.abc
 import contextlib
 import dataclasses

@@ -1,7 +1,5 @@
 """The value that validators had accepted at a first delivery. They may refuse it by now, for example by the clock."""
 
-from __future__ import annotations
-
 import hashlib
 from typing import Any, Iterable, Mapping, Sequence
 

@@ -3,8 +3,6 @@
 A child imports the files as they are when it starts, which may be long after the worker has declared its functions.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import os

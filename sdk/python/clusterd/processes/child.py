@@ -13,8 +13,6 @@ The child sends pairs of a kind and a value:
     result     The attempt's result, and whether the child is ready again.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import contextvars

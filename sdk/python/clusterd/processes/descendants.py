@@ -5,8 +5,6 @@ not enforce the limit on file locks, so each child gets a random number there, w
 Other systems have only the process group.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

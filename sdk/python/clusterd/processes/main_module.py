@@ -4,8 +4,6 @@ multiprocessing imports a file or a module again, as `__mp_main__`. It skips the
 or a zip file, because those often do their work without testing `__name__`.
 """
 
-from __future__ import annotations
-
 import ast
 import contextlib
 import gc

@@ -4,23 +4,19 @@ multiprocessing imports the main module again in the child. If that or the modul
 child uses its own instance, so nothing has to be picklable. A worker that was created in a function is pickled.
 """
 
-from __future__ import annotations
-
 import functools
 import importlib
 import pickle
 import sys
-from typing import TYPE_CHECKING, Callable, Mapping, Tuple
+from typing import Callable, Mapping
 
 from ..client import Client
 from ..definitions import Definition
 from ..errors import Error
+lazy from ..worker import Worker
 
-if TYPE_CHECKING:
-    from ..worker import Worker
-
-Program = Tuple[Mapping[str, Definition], Client]
-Loader = Callable[[], Program]  # It is pickled, and called in the child.
+type Program = tuple[Mapping[str, Definition], Client]
+type Loader = Callable[[], Program]  # It is pickled, and called in the child.
 
 
 def loader_of(worker: Worker, steps: Mapping[str, Definition]) -> Loader:

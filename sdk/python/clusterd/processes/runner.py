@@ -1,7 +1,5 @@
 """Keeps a worker's child processes running, and gives each of them one attempt at a time."""
 
-from __future__ import annotations
-
 import asyncio
 import collections
 import contextlib

@@ -1,7 +1,5 @@
 """Starts a child process, reads its messages, and ends it together with its descendants."""
 
-from __future__ import annotations
-
 import contextlib
 import multiprocessing
 import os

@@ -3,8 +3,6 @@
 The loop runs in another thread, because the test may be running one itself. Users that overlap get a loop each.
 """
 
-from __future__ import annotations
-
 import asyncio
 import atexit
 import concurrent.futures

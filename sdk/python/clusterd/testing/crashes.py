@@ -1,7 +1,5 @@
 """The crash test. It runs a workflow in a Simulation once for each possible fault, and compares it with a clean run."""
 
-from __future__ import annotations
-
 import collections
 import copy
 import inspect

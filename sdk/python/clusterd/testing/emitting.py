@@ -1,16 +1,12 @@
 """Delivers an event in a simulation. It applies no flow control, and none of the cluster's limits."""
 
-from __future__ import annotations
-
 import copy
 import functools
-from typing import TYPE_CHECKING, Any, Mapping
+from typing import Any, Mapping
 
 from ..events import SIGNAL_PREFIX
 from .instances import Message
-
-if TYPE_CHECKING:
-    from .simulation import Simulation
+lazy from .simulation import Simulation
 
 
 def emit(simulation: Simulation, event: Mapping[str, Any]) -> dict[str, int]:

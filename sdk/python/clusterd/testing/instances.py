@@ -1,12 +1,10 @@
 """An instance in a Simulation: its state, and the handle with which a test drives it."""
 
-from __future__ import annotations
-
 import copy
 import dataclasses
 import json
 import math
-from typing import TYPE_CHECKING, Any, Callable, Generic, TypeVar, cast
+from typing import Any, Callable, cast
 
 from ..errors import Error, NonRetryableError, WorkflowError
 from ..execution import Entry, Execution
@@ -16,11 +14,7 @@ from ..sending import Packed, as_json, pack, types_member, unpack
 from ..streams import Chunk, Output
 from ..transport import Seconds, milliseconds
 from ..writing import to_json
-
-if TYPE_CHECKING:
-    from .simulation import Simulation
-
-T = TypeVar("T")
+lazy from .simulation import Simulation
 
 
 @dataclasses.dataclass(eq=False)
@@ -146,7 +140,7 @@ class State:
         return outcome
 
 
-class TestInstance(Generic[T]):
+class TestInstance[T]:
     """An instance in a Simulation. It runs while the test calls `result` or the simulation's `advance`."""
 
     __test__ = False  # Keeps pytest from collecting it.

@@ -1,7 +1,5 @@
 """A real single-node cluster for a test."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Answers a client's requests in a Simulation. They arrive as for a node, so the client needs no second code path."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 import math
@@ -9,7 +7,7 @@ import re
 import urllib.parse
 import uuid
 import weakref
-from typing import TYPE_CHECKING, Any, AsyncContextManager, Callable, Iterator, Mapping, NoReturn
+from typing import Any, AsyncContextManager, Callable, Iterator, Mapping, NoReturn
 
 from .. import surroundings
 from ..coding import ENVELOPE
@@ -22,9 +20,7 @@ from ..json_text import encode, parse_json
 from ..transport import Node, Transport
 from .emitting import emit
 from .instances import Message, State, TestInstance, carried
-
-if TYPE_CHECKING:
-    from .simulation import Simulation
+lazy from .simulation import Simulation
 
 ROUTE = re.compile(r"/v1/(workflows|instances|events)/([^/]+)(?:/([a-z]+))?(?:/([^/]+))?")
 DURATIONS = {"delay", "deadline", "debounce", "debounce_max"}

@@ -1,7 +1,5 @@
 """Runs workflow functions in virtual time. It stands in for the cluster, and drives the same code as a worker does."""
 
-from __future__ import annotations
-
 import asyncio
 import collections
 import contextlib
@@ -16,7 +14,7 @@ import math
 import random
 import uuid
 import weakref
-from typing import TYPE_CHECKING, Any, Awaitable, Callable, Concatenate, ParamSpec, TypeVar, cast
+from typing import Any, Awaitable, Callable, Concatenate, cast
 
 from ..activations import function_of, prepare_run
 from ..calls import Call, Result, convert_output, encode_step_result, failure_of
@@ -42,12 +40,7 @@ from .emitting import emit
 from .instances import Chunks, Message, State, TestInstance, carried, message_of
 from .routes import Routes
 from .turns import Turns
-
-if TYPE_CHECKING:
-    from ..context import Context
-
-P = ParamSpec("P")
-T = TypeVar("T")
+lazy from ..context import Context
 
 START = datetime.datetime(2030, 1, 1, tzinfo=datetime.timezone.utc)
 EVENTS_MAX = 1_000_000
@@ -165,7 +158,7 @@ class Simulation:
         self._proceed(until, lambda: False)
         self._now_ms = until
 
-    def start(
+    def start[**P, T](
         self, workflow: Callable[Concatenate[Context, P], Awaitable[T]], /, *args: P.args, **named: P.kwargs
     ) -> TestInstance[T]:
         """Starts a workflow function with these arguments, and returns the instance without running it yet."""
@@ -181,7 +174,9 @@ class Simulation:
         self._script = []
         return TestInstance(self, instance)
 
-    def run(self, workflow: Callable[Concatenate[Context, P], Awaitable[T]], /, *args: P.args, **named: P.kwargs) -> T:
+    def run[**P, T](
+        self, workflow: Callable[Concatenate[Context, P], Awaitable[T]], /, *args: P.args, **named: P.kwargs
+    ) -> T:
         """Runs a workflow function with these arguments until it ends.
 
         Returns:

@@ -4,8 +4,6 @@ A step runs during the turn of some caller, and may use a client itself, also fr
 has a level of its own, at which its callers take turns.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import contextvars

@@ -1,7 +1,5 @@
 """The management command `clusterd`, which does for a Django project what `Worker` does for one program."""
 
-from __future__ import annotations
-
 import fnmatch
 from typing import Any
 
