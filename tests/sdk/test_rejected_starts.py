@@ -45,6 +45,7 @@ async def latest(ctx: Context, value: Price) -> int:
 def client() -> Iterator[Client]:
     with Node() as node:
         node.serve(worker)
+        until(node.client.workers)  # It declares again before it polls, which would undo a test's own declaration.
         yield node.client
 
 
