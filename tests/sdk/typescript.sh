@@ -10,6 +10,9 @@ same "ES modules and CommonJS get the same classes" "$(node --input-type=module 
 	import { TestCluster } from "clusterd/testing";
 	const require = createRequire(process.cwd() + "/");
 	console.log(Client === require("clusterd").Client && TestCluster === require("clusterd/testing").TestCluster);')" true
+same "a client does not load the HTTP library of fetch, which is slow to load" "$(node -e '
+	new (require("clusterd").Client)({ urls: "http://127.0.0.1:1", token: "unused" });
+	console.log(process.moduleLoadList.filter((name) => name.includes("undici")).length);')" 0
 
 mkdir commonjs
 echo '{"type": "commonjs"}' >commonjs/package.json

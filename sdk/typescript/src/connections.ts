@@ -1,7 +1,7 @@
 // The connections to one address, which an agent of node:http keeps. A request fails after a silence, in the same way on
 // Node.js, Deno and Bun.
-import http from "node:http";
-import https from "node:https";
+import type http from "node:http";
+import type https from "node:https";
 import type { Socket } from "node:net";
 import { urlToHttpOptions } from "node:url";
 import { setImmediate } from "./timers.js";
@@ -37,7 +37,8 @@ export class Connections {
   constructor(url: URL, tls: https.AgentOptions) {
     const { protocol, hostname, port } = urlToHttpOptions(url);
     this.#target = { protocol, hostname, port };
-    this.#module = protocol === "https:" ? https : http;
+    // An `import` of node:http would also load its WebSocket client, and tracing libraries do not notice an `import`.
+    this.#module = protocol === "https:" ? process.getBuiltinModule("https") : process.getBuiltinModule("http");
     const options = { keepAlive: true, noDelay: true, timeout: IDLE_MS, ...(protocol === "https:" ? tls : {}) };
     this.#agent = new this.#module.Agent(options);
   }
