@@ -43,29 +43,26 @@ prepare() {
 	of "$1" process register "$work/twice.flow" >/dev/null || fail "the definitions are refused"
 }
 
-# Release 0.10 named a call without its cluster. The catalog gets the mark that an upgrade from that release leaves.
+# Releases up to 0.10 named a call without its cluster. The recorded data of release 0.1 has a call in flight.
+
+tar -C "$work" -x --no-same-owner -f "$(dirname "$0")/../../compat/released/0.1/stored.tar.xz" || fail "cannot unpack the data"
+for topic in Command SequenceRequest Assignment Results DeadLetter; do mock create old.$topic 1; done
+start_node
+old=$(ctl sql "SELECT instance || '.' || ref || '.1' FROM pi_call WHERE process = 'Remote' AND result IS NULL" | sed '1d; s/ //g')
+echo "{\"call\":\"$old\",\"output\":14}" | kcat -q -b "$brokers" -P -t old.SequenceRequest || fail "kcat cannot write"
+ctl extension load kafka "brokers=$brokers" processes=Remote prefix=old || fail "the upgraded node cannot load the bridge"
+same "such an id counts for a call that was in flight at the upgrade" "$(ctl workflow wait worker)" 28
+stop_node
 
 start first
 prepare first
-of first workflow start Twice 7 --key old >/dev/null
 load first
-until_true "the id of a call names its cluster" assigned_by first 7
-old=$(call_for 7)
-of first extension unload kafka
-stop_member first
-sqlite3 "$work/first/catalog.db" "INSERT OR REPLACE INTO meta SELECT 'last_old_event', max(seq) FROM pi_history" ||
-	fail "the catalog cannot be changed"
-answer "${old%.*}" 14
-restart first
-of first status --wait >/dev/null || fail "the node does not get ready again"
-load first
-same "an id of release 0.10 counts for a call that was in flight at the upgrade" "$(of first workflow wait old)" 14
 of first workflow start Twice 8 --key new >/dev/null
-until_true "a later call is published" assigned_by first 8
-call=$(call_for 8)
-answer "${call%.*}" 0
-answer "$call" 16
-same "but not for a later call" "$(of first workflow wait new)" 16
+until_true "the id of a call names its cluster" assigned_by first 8
+of_first=$(call_for 8)
+answer "${of_first%.*}" 0
+answer "$of_first" 16
+same "an id without a cluster does not count for a later call" "$(of first workflow wait new)" 16
 
 # A second cluster uses the same prefix.
 
@@ -93,9 +90,9 @@ reload second "take_over=$(id_of first).2"
 until_true "a new option takes it again" has_problem first refused "take_over=$(id_of second).3"
 stop_member first
 call=$(call_for 100)
-same "both clusters have given the same numbers to a call" "${call:0:4}" "${old:0:4}"
-answer "$old" 14
-answer "${old%.*}" 14
+same "both clusters have given the same numbers to a call" "${call:0:4}" "${of_first:0:4}"
+answer "$of_first" 16
+answer "${of_first%.*}" 16
 answer "$call" 200
 same "the answers to the other cluster's call are ignored" "$(of second workflow wait order)" 200
 
