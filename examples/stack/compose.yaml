@@ -1,6 +1,5 @@
 # A shop that survives the loss of any one of three machines. docs/guides/availability.md explains it.
 name: shop
-x-clusterd: {like_docker: true}
 
 include: [../postgres/compose.yaml]
 

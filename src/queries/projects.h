@@ -2,7 +2,6 @@
 #ifndef CLUSTERD_QUERIES_PROJECTS_H
 #define CLUSTERD_QUERIES_PROJECTS_H
 
-#include "apps/ingress/caddy.h"
 #include "queries/health.h"
 #include "queries/volumes.h"
 #include "records/part.h"
@@ -290,10 +289,6 @@
 #define PUBLISHED_PORTS \
 	HEALTHY_ENDPOINTS " AS e WHERE e.port AND (" SETTING_OF_PORT("route_only.") " IS NULL OR NOT EXISTS" \
 	" (SELECT 1 FROM active_ingress))"
-/* This stands in for the view, which a server of release 0.10 lacks. */
-#define PS_OLD_INGRESS \
-	"active_ingress AS (SELECT 1 FROM job WHERE name = '" INGRESS_JOB "' AND type = 'system'" \
-	" AND state IN ('pending', 'running')),"
 #define PS_TASKS \
 	"SELECT s.value AS service, j.name AS job, a.task, a.id AS allocation, n.name AS node," \
 	" CASE WHEN a.id IS NULL THEN CASE j.state WHEN 'running' THEN 'idle' ELSE j.state END" \
@@ -311,12 +306,11 @@
 	"  AND a.id = (SELECT max(id) FROM allocation WHERE job = j.id AND task = a.task)) LEFT JOIN node AS n ON n.id = a.node" \
 	" WHERE " PS_IS_CURRENT " AND (a.id IS NOT NULL OR j.finished_ms IS NULL) AND " IS_NAMED
 
-/* A format for the whole statement: PS_OLD_INGRESS or nothing, whether stopped tasks count, the columns, PS_TASKS, the
- * condition for ended tasks, whether exited ones stay, the start of a state, and whether rows without a task, and one-off
- * tasks, are listed. */
+/* A format for the whole statement: whether stopped tasks count, the columns, PS_TASKS, the condition for ended tasks, the
+ * start of a state, and whether rows without a task, and one-off tasks, are listed. */
 #define PS_FORMAT \
-	"WITH %s wanted AS (SELECT %d AS stopped) SELECT %s FROM (%s AND (a.finished_ms IS NULL OR %s" \
-	" OR %d AND a.state <> 'stopped' OR (j.id, a.task) IN (SELECT job, task FROM job_task)))" \
+	"WITH wanted AS (SELECT %d AS stopped) SELECT %s FROM (%s AND (a.finished_ms IS NULL OR %s" \
+	" OR (j.id, a.task) IN (SELECT job, task FROM job_task)))" \
 	" AS listed WHERE state GLOB '%s*' AND (allocation OR %d) AND (service NOT LIKE '%% (run)' OR %d)" \
 	" ORDER BY service, task, allocation"
 
@@ -418,23 +412,29 @@
 	"  LEFT JOIN definition_reference USING (name, version) WHERE kept AND kind IS NULL)" \
 	" GROUP BY target HAVING NOT max(kept)"
 
-/* For each named service with anonymous volumes, its key and its name. */
-#define PROJECT_RENEWAL_KEYS \
-	"SELECT DISTINCT '" RENEWAL_KEY "' || j.name, s.value FROM " PROJECT_JOBS \
+/* For each named service with anonymous volumes, its job's name and its own. */
+#define PROJECT_ANONYMOUS_VOLUMES \
+	"SELECT DISTINCT j.name, s.value FROM " PROJECT_JOBS \
 	" JOIN volume AS v ON v.job = j.name" \
-	" WHERE " IS_NAMED \
+	" WHERE " IS_NAMED " AND s.value NOT LIKE '% (run)'" \
 	" AND v.name NOT IN (SELECT value FROM project, json_each(volumes) WHERE name = ?1)"
 
 /* The job and the version of each key with the prefix ?2. */
 #define PROJECT_RENEWALS \
 	"SELECT substr(key, length(?2) + 1), version FROM kv WHERE key > ?2 AND key < ?2 || '~' AND ?1 <> ''"
 
-/* A row if a service has another digest for the pinned image ?2. */
-#define PROJECT_TAG_HAS_MOVED \
-	"SELECT 1 FROM project_service JOIN process AS p ON p.name = job_name AND p.version = target" \
-	" JOIN unit AS u ON u.id = p.unit, json_each(u.attachments) AS a WHERE project = ?1" \
-	" AND substr(a.value ->> 'path', 1, length(?2) - 64) = substr(?2, 1, length(?2) - 64) AND a.value ->> " \
-	"'path' <> ?2"
+/* Whether the key ?2 exists, its value, whether the key ?3 exists, and whether the project has ever had a job. */
+#define PROJECT_MODE \
+	"SELECT count(*), CAST(max(value) AS TEXT), EXISTS (SELECT 1 FROM kv WHERE key = ?3)," \
+	" EXISTS (SELECT 1 FROM job_setting WHERE setting = 'project.name' AND value = ?1) FROM kv WHERE key = ?2"
+
+/* Each service, and whether its image is built, its image has a tag, it is restarted, and it has not been removed. */
+#define PROJECT_EARLIER_SERVICES \
+	WITH_DEPLOYED "SELECT replace(service, ' (run)', ''), i.value GLOB '*-archive:*'," \
+	" i.value NOT GLOB '*-archive:*' AND i.value NOT GLOB '*@*'," \
+	" NOT (instr(source, '  retries = 0') OR instr(source, '  type = worker') OR instr(source, '  type = system'))," \
+	" d.name IN (SELECT job_name FROM project_service WHERE target > 0) FROM deployed AS d" \
+	" LEFT JOIN job_setting AS i ON i.name = d.name AND i.version = d.version AND i.setting = 'image' ORDER BY 1"
 
 /* clang-format on */
 

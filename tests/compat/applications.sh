@@ -20,7 +20,7 @@ push box.tar library/box:latest
 cp -r "$compat/project" . && cd project || exit 1
 
 compose() { sed "s|@|$PWD|; ${edit:-}" compose.json | "$CLUSTERCTL" --timeout 2m compose --json - "$@" 2>&1; }
-up() { compose up >"$work/up" || fail "up has failed: $(cat "$work/up")"; }
+up() { compose up --wait "$@" >"$work/up" || fail "up has failed: $(cat "$work/up")"; }
 enable_ingress() { timeout=2m of a ingress enable "${acme[@]}" >"$work/enable.log" 2>&1 || fail "the ingress does not start"; }
 in_service() { "$CLUSTERCTL" compose -p shop exec "$1" sh -c "$2" </dev/null 2>&1; }
 tasks() { for job in shop_db shop_web clusterd_ingress; do tasks_of $job; done; }
@@ -48,7 +48,7 @@ if [ "$version" -ge "$oldest_version" ]; then
 	same "the old client's up restarts nothing" "$(tasks)" "$before"
 fi
 before=$(tasks)
-up
+up --like-docker
 same "the new client's up restarts nothing" "$(tasks)" "$before"
 enable_ingress
 until_true "the new ingress serves the project" is_served
@@ -64,7 +64,7 @@ if [ "$version" -ge 6 ]; then # release 0.5 has revisions, and imports ./seed
 	"$CLUSTERCTL" --timeout 2m compose -p shop revert >"$work/revert.log" 2>&1 || fail "revert has failed"
 	same "the release's revision returns, without a second import" "$(in_service web 'echo $MODE $(cat /seed/file)')" "live first changed"
 	echo second >seed/file
-	has "an import still refuses to replace what a task has written" "$(compose up)" "seed:"
+	has "an import still refuses to replace what a task has written" "$(compose up --wait)" "seed:"
 fi
 back_up
 has "the repository has a backup of each release" "$(timeout=5m of a backup verify 2>&1)" "verified 2 backups"

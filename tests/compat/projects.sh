@@ -21,7 +21,7 @@ limited() {
 	local box='"image": "box", "command": ["sleep", "1000"]'
 	echo "{\"name\": \"keys\", \"services\": {\"a\": {$box, \"cpus\": 1}, \"c\": {$box, \"cpus\": 1, \"environment\": {\"V\": \"$2\"}},
 		\"b\": {$box, \"restart\": \"no\", \"scale\": 2, \"depends_on\": {\"a\": {}}}}}" >keys.json
-	"$1" --timeout 90s compose --json keys.json up "${@:3}" >"$work/up" 2>&1 || cat "$work/up"
+	"$1" --timeout 90s compose --json keys.json up --wait "${@:3}" >"$work/up" 2>&1 || cat "$work/up"
 	value_of a "SELECT name FROM process WHERE source GLOB '*cpu_limit*' OR source GLOB '*end_alone*' ORDER BY name" | xargs
 }
 same "it ignores some keys" "$(limited "$old" 1)" ""
@@ -30,7 +30,7 @@ same "it ignores some keys" "$(limited "$old" 1)" ""
 linked() {
 	echo "{\"name\": \"url\", \"secrets\": {\"pw\": {\"file\": \"$PWD/password\"}}, \"services\": {\"a\": {\"image\": \"box\",
 		\"command\": [\"sleep\", \"1000\"], \"secrets\": [{\"source\": \"pw\"}], \"environment\": {\"URL\": \"first password@$2\"}}}}" >url.json
-	"$1" --timeout 90s compose --json url.json up >"$work/up" 2>&1 || fail "$(cat "$work/up")"
+	"$1" --timeout 90s compose --json url.json up --wait "${@:3}" >"$work/up" 2>&1 || fail "$(cat "$work/up")"
 }
 url() { "$CLUSTERCTL" compose -p url exec a sh -c 'echo $URL' </dev/null; }
 linked "$old" one
@@ -41,8 +41,8 @@ until_true "the cluster is upgraded" is a 1 "SELECT value >= 6 AS upgraded FROM 
 until_true "its services run again" is a 0 "SELECT count(*) AS n FROM job WHERE type = 'service' AND finished_ms IS NULL
 	AND count > (SELECT count(*) FROM allocation AS a WHERE a.job = job.id AND a.state = 'running' AND attempt > 1)"
 before=$(allocations)
-linked "$CLUSTERCTL" one
-same "the upgrade does not apply them" "$(limited "$CLUSTERCTL" 1)$(allocations)" "$before"
+linked "$CLUSTERCTL" one --like-docker
+same "the upgrade does not apply them" "$(limited "$CLUSTERCTL" 1 --like-docker)$(allocations)" "$before"
 has "and up says so" "$(cat "$work/up")" "services.a.cpus: it takes effect with the service's next update"
 same "an update of the service does" "$(limited "$CLUSTERCTL" 2)" keys_c
 same "and so does --force-recreate" "$(limited "$CLUSTERCTL" 2 --force-recreate b)" "keys_b keys_c"
@@ -53,7 +53,7 @@ same "the text around a secret is updated" "$(url)" "first password@two"
 same "and reverted" "$(url)" "first password@one"
 "$CLUSTERCTL" compose -p url down 2>/dev/null
 before=$(allocations)
-must_up 1
+must_up 1 --like-docker
 same "an unchanged up starts nothing" "$(allocations) $(grep -c unchanged "$work/up")" "$before 3"
 same "the project is adopted" "$(value_of a "SELECT action || json_array_length(services) AS s FROM project_revision WHERE project = 'shop'")" adopt3
 : >"$gate/log" # It has the starts after the upgrade.

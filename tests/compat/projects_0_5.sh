@@ -23,7 +23,8 @@ until_true "the cluster is upgraded" is a 1 "SELECT value >= 7 AS upgraded FROM 
 until_true "its services run again" is a 0 "SELECT count(*) AS n FROM job WHERE type = 'service' AND finished_ms IS NULL
 	AND count > (SELECT count(*) FROM allocation AS a WHERE a.job = job.id AND a.state = 'running' AND attempt > 1)"
 before=$(allocations)
-must_up 1
+sed -i 's/"scale": 2/&, "restart": "always"/' shop1.json # as the refusal advises
+must_up 1 --like-docker
 same "the new client starts nothing" "$(allocations)" "$before"
 shop down >/dev/null
 finish

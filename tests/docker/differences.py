@@ -95,22 +95,7 @@ CONTAINERS = {
     "init": Difference("With `init`, process 1 is called `clusterd-init`.", "It is another program."),
 }
 
-RELEASED = "Existing scripts rely on it."
-DEFAULTS = {
-    "input": Difference("`run` passes its input on only with `-i`.", RELEASED, "the command gets no input"),
-    "attach": Difference("`up` prints no logs.", RELEASED, "acts as with --wait, and prints no logs"),
-    "detach": Difference("`up -d` fails if a service is unhealthy.", RELEASED, "waits until the services are ready"),
-    "exited": Difference("`ps` lists exited tasks.", RELEASED, "exited tasks are listed even without --all"),
-    "logs": Difference("`logs` includes replaced tasks.", RELEASED, "replaced tasks are included"),
-    "orphans": Difference("`down` also stops orphans.", RELEASED, "this includes services that are not in the file"),
-    "anonymous": Difference("Anonymous volumes outlast `down`.", RELEASED, "uses the same anonymous volumes"),
-    "tags": Difference("`up` follows a tag that has moved.", RELEASED, "an image's tag has moved"),
-    "replicas": Difference("Replicas restart without `restart`.", RELEASED, "its replicas are always restarted"),
-    "env-file": Difference("`--env NAME` ignores the `.env` file.", RELEASED, "does not read the .env file"),
-    "builds": Difference("`up` always builds.", RELEASED, "is built even without --build"),
-}
-
-SECTIONS = {"Commands": COMMANDS, "Keys": KEYS, "In a container": CONTAINERS, "Only without `like_docker`": DEFAULTS}
+SECTIONS = {"Commands": COMMANDS, "Keys": KEYS, "In a container": CONTAINERS}
 DIFFERENCES = {key: row for section in SECTIONS.values() for key, row in section.items()}
 
 INTRODUCTION = """# Differences from Docker
@@ -119,7 +104,7 @@ INTRODUCTION = """# Differences from Docker
 
 `tools/check docker` runs the same Compose files and commands on Docker's engine and on a cluster of one node. It
 compares exit codes, the output that scripts read, and what containers see, and allows only the differences below.
-The guides cover [the other keys and `like_docker`](../guides/compose.md), and
+The guides cover [the other keys](../guides/compose.md), and
 [mounts and limits](images.md#differences-from-docker).
 """
 

@@ -1,7 +1,6 @@
 """Reads the files in scenarios/, and judges what a scenario did on Docker and on a cluster.
 
     == NAME             starts a scenario, whose compose.yaml follows
-    == NAME like_docker the same, with that option added to the file
     -- PATH             starts another file
     $ COMMAND           must succeed on both sides
     > COMMAND           must also print the same on both, and not nothing
@@ -53,8 +52,7 @@ def parse(group: str, text: str) -> list[Scenario]:
         mark, _, rest = line.partition(" ")
         if mark == "==":
             path = "compose.yaml"
-            option = "x-clusterd: {like_docker: true}\n" if rest.endswith(" like_docker") else ""
-            current = Scenario(f"{group}-{rest.removesuffix(' like_docker')}", {path: option})
+            current = Scenario(f"{group}-{rest}", {path: ""})
             scenarios.append(current)
         elif mark == "--":
             path = rest

@@ -104,7 +104,7 @@ class Logs(NodeTest):
         )
         self.assertEqual(
             self.text("compose", "logs", "-p", "shop"),
-            "db-0 | one\nweb-0 | two\ndb-0 | Three\nweb-0 | four\ndb-0 | five\n",
+            "db-1  | one\nweb-1  | two\ndb-1  | Three\nweb-1  | four\ndb-1  | five\n",
         )
         self.assertEqual(self.text("job", "logs", "shop_web"), "two\n")
 

@@ -19,7 +19,7 @@ memory_allowance=$((48 << 10)) # KiB; SQLite alone may cache 32 MiB
 : >"$work/needed"              # the stored files that the catalog refers to
 
 # `ingress disable` keeps the certificates, and the address of a service is freed when the range is full.
-# The inputs of a service's last image outlast `compose down`, as a builder's cache does.
+# The inputs of a service's last image outlast `compose down`, as a builder's cache does. So does a project's own key.
 count_rows() {
 	local tables
 	tables=$(values "SELECT group_concat('SELECT ''rows of ' || name || ': '' || count(*) AS value FROM ' || name || ' HAVING count(*)',
@@ -27,7 +27,7 @@ count_rows() {
 		AND instr(' ${lasting_tables[*]} ', ' ' || name || ' ') = 0")
 	values "$tables UNION ALL SELECT 'node ' || name FROM node WHERE state <> 'left'
 		UNION ALL SELECT 'secret ' || name FROM secret WHERE name NOT GLOB 'ingress:*'
-		UNION ALL SELECT 'key ' || key FROM kv WHERE key NOT GLOB 'clusterd/builds/*'
+		UNION ALL SELECT 'key ' || key FROM kv WHERE key NOT GLOB 'clusterd/builds/*' AND key NOT GLOB 'clusterd/compose/*'
 		UNION ALL SELECT 'address of allocation ' || owner FROM network_address WHERE kind = 'task'"
 }
 # A record lasts as long as its file is needed, and then until the time that it names.

@@ -38,7 +38,7 @@ write_compose_files() {
 	printf '%s\n' "DB_PASSWORD=${setting[password]}" "SHOP_TOKEN=${setting[token]}" "DB_SETTINGS=max_connections=${setting[connections]}" \
 		"SHOP_DB_PASSWORD=shop-${setting[password]}" "SHOP_HOST=${shop_host:-}" >.env
 	sed "s|build: \\.$|image: $registry/shop-db|" "$source_tree/examples/postgres/compose.yaml" >../postgres/compose.yaml
-	sed "/ build: /d; /like_docker/d; s|image: shop-app|image: $registry/shop-app|" "$source_tree/examples/stack/compose.yaml" >compose.yaml
+	sed "/ build: /d; s|image: shop-app|image: $registry/shop-app|" "$source_tree/examples/stack/compose.yaml" >compose.yaml
 	cat >compose.override.yaml <<END
 services:
   migrate: {$app}
@@ -109,7 +109,7 @@ send() {
 	in_doubt[$1]=1 return_to[$1]=''
 	if [ "$1" = shop ]; then
 		write_compose_files
-		"${@:2}" compose up --builder podman --remove-orphans
+		"${@:2}" compose up --wait --builder podman --remove-orphans
 		return
 	fi
 	cd "$work/quotes" || exit 1

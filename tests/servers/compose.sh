@@ -44,7 +44,7 @@ secrets: {password: {environment: PASSWORD}}
 END
 compose() { "$CLUSTERCTL" --timeout 5m compose "$@" </dev/null; }
 must() { compose "$@" >"$work/output" 2>&1 || fail "compose $* has failed: $(cat "$work/output")"; }
-up() { must up --builder podman; }
+up() { must up --wait --builder podman; }
 pages() { for name in a b c; do busybox wget -qO- "http://$(address_in $name):8080/"; done | xargs; }
 
 up
@@ -62,10 +62,10 @@ echo two >web/page
 up
 same "a new build replaces the replicas" "$(pages)" "two two two"
 same "and keeps the image's volume" "$(compose exec web cat /cache/mark)" kept
-must up debug
-must up --remove-orphans db
+must up --wait debug
+must up --wait --remove-orphans db
 same "a service of another profile is not an orphan" "$(compose exec debug echo runs)" runs
-must down
+must down --remove-orphans
 up
 same "down and up keep the database" "$(compose run sql 'TABLE t')" kept
 must down --volumes

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Builds with a real engine: what is built, exported and restarted.
 #   tests/docker/with_engine --node BUILD compose_builds.sh
-# With CLUSTERD_BUILD_0_10, the client of that release deploys the project first.
+# With CLUSTERD_BUILD_0_11, the client of that release deploys the project first.
 # shellcheck disable=SC2016 # commands for the tasks
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
@@ -15,7 +15,8 @@ fail() { echo "FAILED: $*" && tail -n 30 "$log" && exit 1; }
 same() { if [ "$2" = "$3" ]; then echo "ok: $1"; else fail "$1: '$2' is not '$3'"; fi; }
 said() { if grep -q -e "$2" "$log"; then echo "ok: $1"; else fail "$1: nothing says '$2'"; fi; }
 compose() { : >"$calls" && "${client:-clusterctl}" --timeout 120s compose "$@" &>"$log" </dev/null; }
-up() { compose up --wait "$@" || fail "up $*"; }
+up_as_is() { compose up --wait "$@" || fail "up $*"; }
+up() { up_as_is --build "$@"; }
 inside() { clusterctl compose -p "${PWD##*/}" exec "$1" sh -c "$2" </dev/null; }
 tasks() { clusterctl sql 'SELECT count(*) FROM allocation' | tail -n +2 | xargs; }
 exports() { grep -c '^save' "$calls"; }
@@ -25,9 +26,13 @@ printf '%s\n' 'FROM idle' 'ARG MODE=a&b' 'ENV MODE=$MODE' 'VOLUME /state' 'EXPOS
 	'HEALTHCHECK --interval=1s CMD true && true' 'COPY page /page' >web/Dockerfile
 echo one >web/page
 { echo services: && printf "  %s: {build: web, $quick}\n" a b; } >compose.yaml
-client=${CLUSTERD_BUILD_0_10:+$CLUSTERD_BUILD_0_10/tools/clusterctl/clusterctl} up
+client=${CLUSTERD_BUILD_0_11:+$CLUSTERD_BUILD_0_11/tools/clusterctl/clusterctl} up
 before=$(tasks)
-up
+if [ -n "${CLUSTERD_BUILD_0_11:-}" ]; then
+	compose up --wait && fail "up has accepted a project of release 0.11"
+	said "up names the services that it would no longer build" '^- a, b: .* no longer build'
+fi
+up --like-docker
 same "an unchanged up exports and restarts nothing" "$(exports) $(tasks)" "0 $before"
 clusterctl token create builder --role write >../token
 up --address 10.77.0.1:7001 --token-file ../token
@@ -52,6 +57,7 @@ docker compose config --format json >../project.json
 compose build --json ../project.json b || fail "build --json"
 said "our own translation names what it ignores" 'services.b.build.extra_hosts'
 compose convert --dir ../converted || fail convert
+said "convert builds an image that Docker has" "a: building with"
 same "convert writes whole archives" "$(tar -tf ../converted/.compose/shop_a.tar manifest.json)" manifest.json
 compose down
 
@@ -66,7 +72,7 @@ for version in old new; do
 done
 before=$(tasks)
 echo 'RUN false' >>base/Dockerfile
-compose up
+compose up --wait --build
 same "a failed build changes nothing" "$? $(tasks)" "1 $before"
 printf '%s\n' services: "  Upper: {build: web}" >../upper.yaml
 compose -f ../upper.yaml --project-directory . build || fail "a name that is no valid tag"
@@ -76,22 +82,19 @@ mv ../layers ../policy && cd ../policy || exit 1
 published=127.0.0.1:5000/published
 { docker build -q --build-arg MODE=published -t $published web && docker push -q $published; } &>"$log" || fail "cannot publish"
 printf '%s\n' services: "  web: {build: web, image: $published, $quick}" >compose.yaml
-up --pull always
-said "a build in place of a pull names the remedy" --no-build
-echo 'x-clusterd: {like_docker: true}' >>compose.yaml
-up --pull always
-same "like_docker pulls" "$(inside web 'echo $MODE')" published
+up_as_is --pull always
+same "--pull always pulls" "$(inside web 'echo $MODE')" published
 compose build --quiet --build-arg MODE=given || fail build
 same "build --quiet prints no steps" "$(grep -c COPY "$log")" 0
-up
+up_as_is
 same "up takes the image that build has made" "$(inside web 'echo $MODE')" given
-up --build
+up
 same "up --build builds" "$(inside web 'echo $MODE')" "a&b"
 docker rmi $published >/dev/null
-up
+up_as_is
 same "a missing image is pulled first" "$(inside web 'echo $MODE')" published
 sed -i 's/published/unpublished/' compose.yaml
-up
+up_as_is
 same "and built if that fails" "$(inside web 'echo $MODE')" "a&b"
 compose down
 

@@ -58,7 +58,7 @@ END
 printf 'services:\n  web:\n    hostname: www\n' >compose.override.yaml
 compose() { "$CLUSTERCTL" --timeout 90s compose "$@" </dev/null 2>&1; }
 
-output=$(compose up) || fail "up has failed: $output"
+output=$(compose up --wait) || fail "up has failed: $output"
 same "a port from .env serves a relative bind mount" "$(busybox wget -qO- "http://$(address_in a):8080/")" welcome
 same "variables, files and the override arrive" \
 	"$(compose exec web sh -c 'echo $PRICE $COUNT $FROM_FILE $(hostname; cat /run/secrets/password /etc/greeting; echo; grep mail /etc/hosts)')" \
@@ -67,10 +67,10 @@ same "so do limits" "$(compose exec db awk '/open files/ { print $4 }' /proc/1/l
 until_true "x-clusterd is read" has_tasks shop_worker 2
 has "a service of a profile runs on request" "$(compose run tool)" "from the image"
 before=$(allocations)
-output=$(compose up) || fail "the second up has failed: $output"
+output=$(compose up --wait) || fail "the second up has failed: $output"
 same "an unchanged file changes nothing" "$(allocations)" "$before"
 printf 'services:\n  web:\n    image: box\n    prots: [80]\n' >wrong.yaml
-has "Compose's own complaint is shown" "$(compose -f wrong.yaml up)" prots
+has "Compose's own complaint is shown" "$(compose -f wrong.yaml up --wait)" prots
 output=$(compose down) || fail "down has failed: $output"
 until_true "down leaves nothing" eval '! has_leftovers a'
 finish

@@ -57,7 +57,7 @@ volumes: {notes: }
 END
 }
 compose() { "$CLUSTERCTL" --timeout 5m compose "$@" </dev/null; }
-up() { compose up >"$work/up" 2>&1 || fail "up has failed: $(cat "$work/up")"; }
+up() { compose up --wait >"$work/up" 2>&1 || fail "up has failed: $(cat "$work/up")"; }
 sql() { compose exec server psql -qtAh db -U postgres -c "$1" app; }
 rows="SELECT count(*), md5(string_agg(name, ',' ORDER BY id)) FROM asset"
 files='cd /library && find . -exec stat -c "%n %F %a %u:%g %Y" {} + | sort | md5sum && find . -type f | sort | xargs cat | md5sum
@@ -96,7 +96,7 @@ new_rows=$(sql "$rows") new_files=$(compose exec server sh -c "$files")
 
 # --- A failed migration, and then a reboot
 write_file 1 'ALTER TABLE nothing ADD COLUMN c int' 2
-compose up >"$work/up" 2>&1 && fail "up has succeeded although the migration failed"
+compose up --wait >"$work/up" 2>&1 && fail "up has succeeded although the migration failed"
 same "the old server keeps running" "$(compose exec server sh -c 'echo $RELEASE')" 1
 tree_of() {
 	local pid below

@@ -35,7 +35,7 @@ new_project() {
 	[ ! -e compose.yaml ] || must compose down --volumes
 	load_debian "$images"
 	rm -rf postgres && cp -r "$source_tree/examples/postgres" .
-	printf 'name: shop\nx-clusterd: {like_docker: true}\ninclude: [postgres/compose.yaml]\n' >compose.yaml
+	printf 'name: shop\ninclude: [postgres/compose.yaml]\n' >compose.yaml
 	echo DB_PASSWORD=example-password >.env
 }
 

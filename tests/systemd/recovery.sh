@@ -93,7 +93,7 @@ printf '# S3\nAWS_ACCESS_KEY_ID=tester\nAWS_SECRET_ACCESS_KEY=not-a-real-key\n' 
 for name in a b; do check "$name runs 0.5" 0 "*$name is ready*" production machine add root@$name --root --package /old.deb; done
 on a cat /etc/clusterd/secret >"$laptop/secret"
 on b install -d -m 700 -o 33 -g 33 /srv/invoices
-check "the application starts" 0 "*" production --timeout 5m compose -f /shop/compose.yaml up
+check "the application starts" 0 "*" production --timeout 5m compose -f /shop/compose.yaml up --wait
 check "a job with a stored file runs" 0 "*" production job run /model.flow --wait
 web=b
 add_orders

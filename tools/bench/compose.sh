@@ -18,7 +18,7 @@ podman pull --quiet box >/dev/null || fail "podman cannot pull the image"
 
 for round in $(seq 0 "${3:-3}"); do # round 0 fills the caches
 	start=${EPOCHREALTIME/./}
-	"$CLUSTERCTL" compose up 2>up.log || fail "$(cat up.log)"
+	"$CLUSTERCTL" compose up --wait 2>up.log || fail "$(cat up.log)"
 	ours=$((${EPOCHREALTIME/./} - start))
 	"$CLUSTERCTL" compose down 2>/dev/null
 	start=${EPOCHREALTIME/./}

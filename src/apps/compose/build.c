@@ -122,7 +122,7 @@ static void translate_pull_policy(struct service *service, bool builds)
 	bool missing = strcmp(policy, "missing") == 0 || strcmp(policy, "if_not_present") == 0;
 	if (never || missing || strcmp(policy, "always") == 0 || (builds && strcmp(policy, "build") == 0))
 		value_get(service->value, "pull_policy");
-	service->job->pull_policy = never ? PULL_NEVER : missing ? PULL_MISSING : PULL_ALWAYS;
+	service->job->pull_policy = never ? PULL_NEVER : missing || policy[0] == '\0' ? PULL_MISSING : PULL_ALWAYS;
 }
 
 void translate_image(struct service *service)

@@ -11,6 +11,25 @@ static const char *deployed_text(const struct translator *translator, const char
 	return text != NULL ? text : "";
 }
 
+bool deployed_with_restarts(const struct service *service)
+{
+	const char *text = deployed_text(service->translator, service->value->key);
+	return text[0] != '\0' && strstr(text, "\n  retries = 0\n") == nullptr;
+}
+
+bool deployed_restarts_by_count(const struct service *service)
+{
+	static const char *const settings[] = {"retries", "restart_on_success", "end_alone"};
+	const char *text = deployed_text(service->translator, service->value->key);
+	for (size_t i = 0; i < sizeof settings / sizeof *settings; i++) {
+		if (value_peek(service->extension, settings[i])->kind != JSON_NULL)
+			return false; /* The text has the user's setting, so it says nothing about the release. */
+	}
+	return strstr(text, "\n  type = service\n") != nullptr && strstr(text, "\n  end_alone = ") == nullptr &&
+	       (strstr(text, "\n  retries = unlimited\n") == nullptr ||
+	        strstr(text, "\n  restart_on_success = ") != nullptr);
+}
+
 static bool any_service_has(const struct translator *translator, const char *part)
 {
 	EACH (service, value_peek(translator->root, "services")) {

@@ -148,6 +148,10 @@ bool service_can_have_volume(const struct service *service);
 void deployed_recall_volumes(struct translator *translator); /* sets `recalled`, before translate_binds */
 bool deployed_as_volume(const struct translator *translator, const char *source); /* it lies in one of those */
 bool deployed_as_host_path(struct translator *translator, const struct value *mount, const char *source);
+bool deployed_with_restarts(const struct service *service); /* Its deployed tasks start again after a failure. */
+/* Whether the service is deployed with the restart settings that depend on its count, as release 0.11 and earlier wrote
+ * them without like_docker. It keeps those while they mean the same, because any other text would restart it. */
+bool deployed_restarts_by_count(const struct service *service);
 
 /* ---- imports.c ---- */
 

@@ -75,7 +75,7 @@ static const struct rule {
 	{"networks/-/driver", false, "only bridge and overlay are supported; remove it, and publish ports"},
 	{"volumes/-/driver*", false,
          "a volume is a directory on a node; mount the storage there, and use a bind mount with an absolute path"},
-	{"x-clusterd/*", false, "it belongs in a service; a project has only like_docker"},
+	{"x-clusterd/*", false, "it belongs in a service; a project has no settings"},
 };
 
 static void report(struct translator *translator, struct value *value, const char *place)

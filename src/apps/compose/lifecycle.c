@@ -105,17 +105,6 @@ static bool runs_forever(const struct service *service)
 	return !is(service->type, "batch") && !is(service->type, "periodic");
 }
 
-/* Only Swarm gives these keys a meaning, and it restarts a task that has no policy. */
-static bool restarts_as_in_swarm(const struct service *service)
-{
-	const struct value *deploy = value_peek(service->value, "deploy");
-	const struct value *mode = value_peek(deploy, "mode");
-	bool is_for_swarm = mode->kind != JSON_NULL || value_peek(deploy, "placement")->count > 0 ||
-	                    value_peek(deploy, "update_config")->count > 0;
-	return is_for_swarm && (runs_forever(service) || is(mode->text, "replicated-job")) &&
-	       !is_awaited_to_end(service) && !service->translator->project->like_docker;
-}
-
 /* As in Swarm, the window only says which restarts count towards max_attempts. */
 static void translate_window(struct service *service, struct value *window, bool has_limit)
 {
@@ -137,8 +126,7 @@ static void translate_restart(struct service *service)
 	service->job->restarts_on_change = runs_forever(service) && (on_change[0] == '\0' || is(on_change, "restart"));
 	struct value *from = policy->count > 0 ? policy : restart;
 	const char *condition = policy->count > 0 ? value_string(policy, "condition") : restart->text;
-	bool never = from->kind == JSON_NULL ? !restarts_as_in_swarm(service)
-	                                     : is(condition, "no") || is(condition, "none") || is(condition, "false");
+	bool never = from->kind == JSON_NULL || is(condition, "no") || is(condition, "none") || is(condition, "false");
 	bool on_failure = strncmp(condition, "on-failure", 10) == 0;
 	long long most = value_number(translator, value_get(policy, "max_attempts"), 0);
 	msec delay = value_duration(translator, value_get(policy, "delay"), 0);
@@ -149,23 +137,20 @@ static void translate_restart(struct service *service)
 		refuse(translator, from, "use no, always, on-failure or unless-stopped");
 	bool single = is(service->type, "service") && service->count == 1 &&
 	              value_peek(service->extension, "count")->kind == JSON_NULL;
-	bool limited = from->kind != JSON_NULL && (never || on_failure || most > 0);
 	bool replicas = is(service->type, "service") && value_peek(service->extension, "group")->kind == JSON_NULL;
-	if (translator->project->like_docker &&
-	    replicas) { /* Any count has the same settings, so scaling replaces no task. */
-		limited = limited || never;
-		single = !limited;
-	}
+	bool limited = (from->kind != JSON_NULL || replicas) && (never || on_failure || most > 0);
+	if (replicas && !deployed_restarts_by_count(service))
+		single = !limited; /* Any count has the same settings, so scaling replaces no task. */
 	bool alone = replicas && !single && limited && takes_new_key(service, from);
 	if (runs_forever(service) && !single && !alone) {
 		if (limited && !replicas)
 			warn(translator, from,
 			     "the tasks of a worker, a group or a global service are always restarted");
-		else if (!limited && never && service->count > 1 && is(service->type, "service"))
-			warn(translator, service->value,
-			     "its replicas are always restarted unless it has a `restart`; " COMPOSE_LIKE_DOCKER);
 	} else if (never || service->one_off != NULL) {
 		setting_set(service, "retries", "0");
+		if (from->kind == JSON_NULL && service->one_off == NULL && deployed_with_restarts(service) &&
+		    value_peek(service->extension, "retries")->kind == JSON_NULL)
+			warn(translator, service->value, "it has no `restart`, so its tasks are no longer restarted");
 	} else {
 		setting_set(service, "retries", "%s",
 		            most > 0 ? compose_format(translator->arena, "%lld", most) : "unlimited");

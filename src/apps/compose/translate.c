@@ -115,8 +115,6 @@ static void translate_services(struct translator *translator)
 	translator->project->secret_paths = translator->secret_paths;
 	for (size_t i = 0; i < translator->count; i++) {
 		translate_image(&services[i]);
-		if (translator->project->like_docker && value_peek(services[i].value, "pull_policy")->kind == JSON_NULL)
-			services[i].job->pull_policy = PULL_MISSING;
 		translate_process(&services[i]);
 		translate_networks(&services[i]);
 		translate_secrets(&services[i]);
@@ -147,17 +145,24 @@ static bool read_switch(struct translator *translator, struct value *option)
 	return is_set;
 }
 
-static void read_options(struct translator *translator)
+static int read_options(struct translator *translator, struct error *error)
 {
 	struct value *options = value_get(translator->root, "x-clusterd");
 	if (options->kind != JSON_NULL && options->kind != JSON_OBJECT)
 		refuse(translator, options, "it must be a mapping, such as {like_docker: true}");
-	translator->project->like_docker = read_switch(translator, value_get(options, "like_docker"));
-	translator->project->has_chosen = value_peek(options, "like_docker")->kind != JSON_NULL;
+	struct value *mode = value_get(options, "like_docker");
+	translator->project->confirms_mode = read_switch(translator, mode);
+	/* A mere refusal would not reach the commands that deploy nothing, such as `down`, which the option also changed. */
+	if (strcmp(mode->text, "false") == 0)
+		return error_set(
+			error, ERR_INVALID,
+			"x-clusterd.like_docker cannot be false, because `compose` always acts as Docker's does; "
+			"remove it, and `up --dry-run` lists what changes");
 	struct value *strict = value_get(options, "strict");
 	if (!read_switch(translator, strict) && strcmp(strict->text, "false") == 0)
 		refuse(translator, strict,
 		       "every project is strict; remove this, and use `up --abandon-volume` where needed");
+	return 0;
 }
 
 int compose_translate(const struct compose_input *input, struct compose_project *ret_project, struct error *error)
@@ -181,7 +186,8 @@ int compose_translate(const struct compose_input *input, struct compose_project 
 		                 "the project has no name or no service; does it need a --profile?");
 	if (services->count > COMPOSE_SERVICES_MAX)
 		return error_set(error, ERR_LIMIT, "a project can have at most %u services", COMPOSE_SERVICES_MAX);
-	read_options(&translator);
+	if (read_options(&translator, error) != 0)
+		return ERR_INVALID;
 	find_omitted_creation(&translator);
 	project->jobs = arena_alloc(translator.arena, services->count * sizeof *project->jobs);
 	translator.services = arena_alloc(translator.arena, (services->count + 1) * sizeof *translator.services);

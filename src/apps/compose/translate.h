@@ -15,8 +15,6 @@
 #define COMPOSE_SIZE_MAX (4U << 20) /* of the JSON */
 #define COMPOSE_SERVICES_MAX 200U
 #define COMPOSE_GENERATED ".compose" /* the directory, beside the .flow text, of the files that `files` lists */
-/* Ends the message of a command that has done something other than Docker would. */
-#define COMPOSE_LIKE_DOCKER "for Docker's behaviour, put `x-clusterd: {like_docker: true}` at the top of the file"
 
 enum compose_path { PATH_MISSING, PATH_WITHOUT_FILES /* a directory */, PATH_DIRECTORY, PATH_FILE, PATH_OTHER };
 
@@ -169,8 +167,7 @@ struct compose_job {
 struct compose_project {
 	struct arena arena;
 	const char *name;
-	bool like_docker; /* where our default differs from Docker's behaviour, the file asks for Docker's */
-	bool has_chosen;  /* the file has that option, with either value */
+	bool confirms_mode; /* The file has `like_docker: true`. */
 	bool has_binds;
 	struct compose_job *jobs;
 	size_t job_count;
@@ -187,7 +184,8 @@ struct compose_project {
 	struct compose_words refusals; /* with any, the jobs must not run */
 };
 
-/* Returns ERR_INVALID or ERR_LIMIT if the input is not a project at all. In any case, release the arena afterwards. */
+/* Returns ERR_INVALID or ERR_LIMIT if the input is not a project at all, or has `like_docker: false`.
+ * In any case, release the arena afterwards. */
 int compose_translate(const struct compose_input *input, struct compose_project *ret_project, struct error *error);
 struct compose_job *compose_job_of(const struct compose_project *project, const char *service); /* or NULL */
 /* Whether this text is the value of the job's setting, or one of the values in its list or object. */

@@ -84,7 +84,7 @@ static const struct kind {
 	[PROBLEM_ROLLOUT_PAUSED] = {"rollout_paused", false, false,
 		"To continue, run: clusterctl job promote $J"},
 	[PROBLEM_PROJECT_BLOCKED] = {"project_blocked", true, true,
-		"Correct any service that has failed. Then run `clusterctl compose up` again."},
+		"Correct any service that has failed. Then run `clusterctl compose up --wait` again."},
 	[PROBLEM_NODE_UNREACHABLE] = {"node_unreachable", true, false,
 		"Start the node or repair its network. If it will not return, run: clusterctl member remove $W"},
 	[PROBLEM_LINK_BROKEN] = {"link_broken", false, false,

@@ -169,10 +169,11 @@ void rule_blocked_project(struct problem_list *list, const struct catalog_failur
 		problem_remedy(list, problem, "Correct the job that has failed. Then run `clusterctl apply` again%s%s.",
 		               where, way_back != 0 ? ", or `clusterctl project revert`" : "");
 	else if (way_back != 0)
-		problem_remedy(list, problem,
-		               "Correct any service that has failed. Then run `clusterctl compose up` again%s, or "
-		               "`clusterctl compose -p %.*s revert %" PRIu64 "`.",
-		               where, SLICE_ARGS(project->name), way_back);
+		problem_remedy(
+			list, problem,
+			"Correct any service that has failed. Then run `clusterctl compose up --wait` again%s, or "
+			"`clusterctl compose -p %.*s revert %" PRIu64 "`.",
+			where, SLICE_ARGS(project->name), way_back);
 }
 
 /* No quiet period lies between the crashes, so the problem ends only with one. */

@@ -39,13 +39,13 @@ END
 }
 project() { if [ "$name" = small ]; then "${kind:-small}_project"; else shop_project; fi; }
 compose() { project | "$CLUSTERCTL" --timeout $((60 * slowness))s compose --json - "$@" 2>&1; }
-up() { compose up >"$work/up" || fail "up has failed: $(cat "$work/up")"; }
+up() { compose up --wait >"$work/up" || fail "up has failed: $(cat "$work/up")"; }
 in_service() { "$CLUSTERCTL" compose -p "$name" exec "$1" sh -c "$2" </dev/null 2>&1; }
 web_task() { tasks_of my_shop_web_1; }
 
 # --- A refused file changes nothing
-has "a refusal names the key" "$(more=', "privileged": true' compose up)" "services.web-1.privileged: "
-has "so does one by the cluster" "$(more=', "x-clusterd": {"cout": 2}' compose up)" 'no setting `cout`'
+has "a refusal names the key" "$(more=', "privileged": true' compose up --wait)" "services.web-1.privileged: "
+has "so does one by the cluster" "$(more=', "x-clusterd": {"cout": 2}' compose up --wait)" 'no setting `cout`'
 same "neither leaves a job or a secret" "$(value_of a "SELECT count(*) AS n FROM job") $(of a secret list -o json)" "0 []"
 
 # --- up
@@ -66,20 +66,19 @@ same "the secret is a file, and not a part of the bind mount" "$(in_service web-
 	"correct horse battery
 index.html"
 same "nor is it on the node's disk" "$(grep -rlas 'horse battery' "$work/a" "$work/a-volumes" "$work/a.log")" ""
-until_true "a service without restart stays exited" eval 'compose ps | grep -q "^hello .*exited (0)"'
+until_true "a service without restart stays exited" eval 'compose ps -a | grep -q "^hello .*exited (0)"'
 has "ps shows the port" "$(compose ps)" "$(address_in a):8080->80"
-has "logs has standard error" "$(compose logs)" "migrate-0 | migrated"
+has "logs has standard error" "$(compose logs migrate)" "migrate-1  | migrated"
 same "run has the network and the exit code" "$(compose run --no-deps -e A=b --entrypoint sh web-1 -c 'echo $A $(wget -qO- my.db/first); exit 7' | tail -n 1; echo "${PIPESTATUS[0]}")" \
 	"b from the image
 7"
 project >"$work/project.json"
-same "and with -i, input" "$(echo piped | "$CLUSTERCTL" compose --json "$work/project.json" run -i my.db cat 2>/dev/null)" piped
+same "and the input" "$(echo piped | "$CLUSTERCTL" compose --json "$work/project.json" run my.db cat 2>/dev/null)" piped
 run() { "$CLUSTERCTL" --timeout $((60 * slowness))s compose --json "$work/project.json" run --no-deps --entrypoint sh "$1" -c "$2" </dev/null; }
 runs_have_ended() { [ "$(value_of a "SELECT count(*) AS n FROM job WHERE name GLOB '*__run*' AND finished_ms IS NULL")" = 0 ]; }
 same "a slow reader misses nothing" "$(run hello 'head -c 3000000 /dev/zero' 2>/dev/null | { sleep 0.5; wc -c; })" 3000000
 same "the output is not masked" "$(run web-1 'cat /run/secrets/pw; exit 4' 2>/dev/null; echo $?)" "correct horse battery
 4"
-same "the command still gets no input" "$(echo in | "$CLUSTERCTL" compose --json "$work/project.json" run --no-deps hello wc -c 2>/dev/null)" 0
 once='echo ran >>/data/once; /bin/busybox cat /data/once; /bin/busybox rm /data/once'
 same "the image needs no other program" \
 	"$("$CLUSTERCTL" compose --json "$work/project.json" run --no-deps -e PATH=/none my.db /bin/sh -c "$once" 2>/dev/null </dev/null)" ran
@@ -115,17 +114,17 @@ same "a second project has its own data" "$(name=other in_service my.db 'wc -l <
 name=other in_service my.db 'echo other >/state/first'
 same "and its own my.db" "$(name=other in_service web-1 'wget -qO- my.db/first'), $(in_service web-1 'wget -qO- my.db/first')" \
 	"other, from the image"
-has "a project cannot take the jobs of another" "$(name=my_shop compose up)" "belongs to the project my-shop"
+has "a project cannot take the jobs of another" "$(name=my_shop compose up --wait)" "belongs to the project my-shop"
 name=other compose down --volumes >"$work/down" || fail "$(cat "$work/down")"
 same "down --volumes keeps only what stands for bind mounts" \
 	"$(value_of a "SELECT name FROM volume WHERE (job GLOB 'other*' OR name GLOB 'other*') AND name NOT GLOB '*_bind*' AND name NOT GLOB '*anchor*'")$(grep -c 'bind.*kept' "$work/down")" 2
 
 # --- down and up
 in_service my.db 'echo row >/data/table'
-same "down stops a service before those that it needs" "$(compose down | grep -v ^note: | xargs)" "web-1: stopping my.db: stopping"
+same "down stops a service before those that it needs" "$(compose down | grep stopping | xargs)" "web-1: stopping my.db: stopping"
 up
-same "everything survives" "$(in_service my.db 'cat /data/table') $(in_service web-1 'echo $(cat /note /state/mark /host/mark)')" \
-	"row mine kept kept"
+same "everything but the anonymous volumes survives" \
+	"$(in_service my.db 'cat /data/table') $(in_service web-1 'echo $(cat /note /host/mark; ls /state)')" "row mine kept first"
 "$CLUSTERCTL" compose -p my-shop down 2>/dev/null
 
 # --- Links, owners, and what a service has changed
@@ -160,17 +159,17 @@ same "a reader does not keep the writer out" "$(in_service writer 'mkdir -p /mod
 same "what cannot be sent is named" "$(grep -o '[a-z]* is left out, because it is not' "$work/up" | cut -d ' ' -f 1 | sort -u | xargs)" "dangling pipe"
 small_project | sed '/"writer"/,$c "idle": {"image": "box"}}}' >"$work/project.json"
 same "what it wrote is still read when the file has no writer" "$(run reader 'ls /modes/new' 2>/dev/null)" empty
-has "the same secret changes nothing" "$(compose up)" "writer: unchanged"
+has "the same secret changes nothing" "$(compose up --wait)" "writer: unchanged"
 echo 'another password' >site/password
-same "a new one is reported" "$(compose up | grep -E 'unchanged|secret has' | sort | xargs)" "reader: unchanged writer: a secret has changed"
+same "a new one is reported" "$(compose up --wait | grep -E 'unchanged|secret has' | sort | xargs)" "reader: unchanged writer: a secret has changed"
 same "and up has waited for the restart" \
 	"$(value_of a "SELECT kind || ' ' || r.state AS s FROM rollout AS r JOIN job AS j ON j.id = r.job WHERE name = 'small_writer'")" "restart completed"
 mv tree whole && mkdir tree && ln -s ../site/password tree/file
-has "a directory with nothing else is refused" "$(compose up)" "tree has only secrets"
+has "a directory with nothing else is refused" "$(compose up --wait)" "tree has only secrets"
 rm -r tree && mv whole tree
-has "an external volume must exist" "$(old=misspelt compose up)" "volumes.old.external: "
+has "an external volume must exist" "$(old=misspelt compose up --wait)" "volumes.old.external: "
 has "up does not wait for an unhealthy service" \
-	"$(more=', "healthcheck": {"test": ["CMD", "false"], "interval": "100ms", "timeout": "10m", "retries": 2}' compose up)" "reader: unhealthy"
+	"$(more=', "healthcheck": {"test": ["CMD", "false"], "interval": "100ms", "timeout": "10m", "retries": 2}' compose up --wait)" "reader: unhealthy"
 gated_project() {
 	local route='"x-clusterd": {"route": {"host": "small.test", "port": 80}}'
 	cat <<END
@@ -181,14 +180,14 @@ END
 }
 kind=gated
 mkdir "$work/jobs/gate" && touch "$work/jobs/gate/1"
-has "up refuses a route that is taken" "$(twin=1 version=1 compose up)" "small.test/ of job small_second is also that of job small_first"
+has "up refuses a route that is taken" "$(twin=1 version=1 compose up --wait)" "small.test/ of job small_second is also that of job small_first"
 version=1 up
-has "an update fails" "$(version=2 compose up gated)" "gated: the update has failed"
+has "an update fails" "$(version=2 compose up --wait gated)" "gated: the update has failed"
 touch "$work/jobs/gate/2"
 version=2 up
 same "the next up tries it again" "$(in_service gated 'echo $V')" 2
 of a job scale small_gated 0
-has "up returns to the file's count" "$(version=2 compose up gated)" "gated: scaling from 0 to 1"
+has "up returns to the file's count" "$(version=2 compose up --wait gated)" "gated: scaling from 0 to 1"
 same "and waits for the task" "$(in_service gated 'echo $V')" 2
 judged_project() {
 	cat <<END
@@ -207,8 +206,8 @@ echo 'the right key' >key
 up
 echo 'the wrong key' >key
 compose up --no-wait >/dev/null
-has "a restart for a secret fails with its name" "$(compose up keyed)" "(changed secrets: small.key)"
-has "an unhealthy update fails" "$(probe=false compose up checked)" "checked: unhealthy"
+has "a restart for a secret fails with its name" "$(compose up --wait keyed)" "(changed secrets: small.key)"
+has "an unhealthy update fails" "$(probe=false compose up --wait checked)" "checked: unhealthy"
 until_true "and the old version returns" has_tasks small_checked 1 "healthy"
 reason=$(value_of a "SELECT reason FROM verdict JOIN job ON id = job WHERE name = 'small_keyed'")
 has "ps shows the stored verdict" "$(compose ps)" "keyed: ${reason:?}"
@@ -222,7 +221,7 @@ worker_project() {
 END
 }
 kind=worker
-has "a worker fails" "$(compose up --abandon-volume state)" "worker: the update has failed"
+has "a worker fails" "$(compose up --wait --abandon-volume state)" "worker: the update has failed"
 printf '%s\n' 'import clusterd' 'worker = clusterd.Worker()' '@worker.task' 'def mail() -> None: pass' 'worker.run()' >"$work/w.py"
 echo "job old { type = worker  exec = [\"$(command -v python3)\", \"-B\", \"$work/w.py\"]
 	env = {PYTHONPATH: \"$compose_here/../../../sdk/python\"} }" >"$work/old.flow"
@@ -233,10 +232,10 @@ has "and is tried again, too" "$said" "worker: updating"
 has "it may take the names of a stopped worker" "$said" "takes over Mail from the stopped job old"
 echo '{"name": "small", "services": {"crash": {"image": "box", "command": ["sh", "-c", "until [ -e /tmp/end ]; do sleep 0.05; done; exit 3"],
  "deploy": {"restart_policy": {"delay": "10m"}}}}}' >"$work/project.json"
-"$CLUSTERCTL" compose --json "$work/project.json" up 2>/dev/null
+"$CLUSTERCTL" compose --json "$work/project.json" up --wait 2>/dev/null
 in_service crash 'touch /tmp/end' >/dev/null
 until_true "the service crashes" eval '"$CLUSTERCTL" compose -p small ps | grep -q "^crash .*restarting"'
-"$CLUSTERCTL" compose --json "$work/project.json" up 2>"$work/up" &
+"$CLUSTERCTL" compose --json "$work/project.json" up --wait 2>"$work/up" &
 waiter=$!
 until_true "up says why it is recovering" grep -q 'recovering: .*code 3' "$work/up"
 kill $waiter

@@ -23,7 +23,7 @@ up() { # VERSION_OF_DB VERSION_OF_WEB [TIMEOUT]
  "web": {"image": "box", "restart": "always", "command": ["sleep", "1000"], "environment": {"V": "$2"},
   "depends_on": {"db": {"condition": "service_healthy"}}, "x-clusterd": {"nodes": ["a"], "update": {"min_healthy": "100ms"}}}}}
 END
-	"$CLUSTERCTL" --timeout "${3:-50s}" compose --json project.json up >"$work/up" 2>&1 </dev/null
+	"$CLUSTERCTL" --timeout "${3:-50s}" compose --json project.json up --wait >"$work/up" 2>&1 </dev/null
 }
 must_up() { up "$@" || fail "up has failed: $(cat "$work/up")"; }
 shop() { "$CLUSTERCTL" compose -p shop "$@" 2>&1 </dev/null; }

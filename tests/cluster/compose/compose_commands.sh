@@ -25,7 +25,7 @@ cat >app.json <<'END'
 END
 file=app.json
 compose() { "$CLUSTERCTL" --timeout $((60 * slowness))s compose --json "$file" "$@"; }
-up() { compose up "$@" >"$work/up" 2>&1 || fail "up has failed: $(cat "$work/up")"; }
+up() { compose up --wait "$@" >"$work/up" 2>&1 || fail "up has failed: $(cat "$work/up")"; }
 inside_of() { compose exec "$@" </dev/null 2>&1; }
 up
 
@@ -68,7 +68,7 @@ same "every replica gets a copy" "$(inside_of --task 0 pair cat /copy) $(inside_
 
 # --- run
 same "a run is the task's own process, with its limits" "$(compose run web sh -c 'echo $$ $(ulimit -n)' </dev/null 2>/dev/null)" "1 99"
-same "input and output are exact" "$(compose run -i web cat <tree/-large 2>/dev/null | cmp - single 2>&1)" ""
+same "input and output are exact" "$(compose run web cat <tree/-large 2>/dev/null | cmp - single 2>&1)" ""
 # Linux counts the descriptors that all of a user's processes are sending against the sender's `nofile`.
 python3 -c 'import signal, socket
 pair = socket.socketpair()
@@ -77,7 +77,9 @@ open("sending", "w")
 signal.pause()' &
 sender=$!
 until_true "descriptors are in transit" test -e sending
-has "it can have a terminal" "$(echo typed | compose run -it web sh -c 'read -r line; [ -t 1 ] && echo "got $line"' 2>&1)" "got typed"
+on_terminal() { python3 -c 'import pty, sys; pty.spawn(sys.argv[1:])' "$CLUSTERCTL" compose --json "$file" "$@"; }
+has "it can have a terminal" "$(echo typed | on_terminal run -it web sh -c 'read -r line; [ -t 1 ] && echo "got $line"')" "got typed"
+has "but only if the client has one" "$(compose run -t web true </dev/null 2>&1)" "standard input is not a terminal"
 kill $sender
 has "a program that is missing is named" "$(compose run web missing </dev/null 2>&1)" "could not be executed: missing"
 
@@ -98,10 +100,10 @@ pair_state() {
 end_replica 0 3
 until_true "a replica exits" has_tasks app_pair 1
 same "it is not restarted, and the other goes on" "$(pair_state)" "running 2 0"
-has "ps shows that" "$(compose ps | grep '^pair')" "exited (3)"
+has "ps shows that" "$(compose ps -a | grep '^pair')" "exited (3)"
 other=$(tasks_of app_pair)
 for command in up start; do
-	compose $command pair >"$work/up" 2>&1 || fail "$(cat "$work/up")"
+	compose $command --wait pair >"$work/up" 2>&1 || fail "$(cat "$work/up")"
 	same "$command starts it again, and leaves the other" "$(tasks_of app_pair | wc -l) $(tasks_of app_pair | head -n 1)" "2 $other"
 	end_replica 0 3
 	until_true "it exits again" has_tasks app_pair 1
@@ -128,7 +130,7 @@ same "it changes no service, but the next run has it" "$(version) $(compose run 
 up
 same "and so has the next up" "$(version)" 2
 release bad moving
-compose up --pull always >/dev/null 2>&1 && fail "the update has not failed"
+compose up --wait --pull always >/dev/null 2>&1 && fail "the update has not failed"
 compose down 2>/dev/null
 up --pull never
 same "the digest of a failed update is not taken after down" "$(version)" 2

@@ -30,7 +30,7 @@ until_true "db is the database of default there" reads default "password of defa
 until_true "and that of staging there" reads staging "password of staging"
 same "neither shows a prefix" "$(compose staging shop ps | grep -c '~')" 0
 has "without a namespace, the stored name selects the project" "$("$CLUSTERCTL" compose -p staging~shop ps 2>&1)" staging~shop_web
-has "the same file changes nothing" "$(compose staging shop up)" unchanged
+has "the same file changes nothing" "$(compose staging shop up --wait)" unchanged
 
 # The port of a route is closed while the ingress is active, although its job is in another namespace.
 route=', "x-clusterd": {"route": {"host": "staging.test", "port": 80}}' write shop

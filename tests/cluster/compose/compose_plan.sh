@@ -44,7 +44,7 @@ same "and exits with 1" "${plan##*$'\n'}" "[1]"
 same "its JSON has the imports" \
 	"$(compose up --dry-run --output json | python3 -c 'import json, sys; print(len(json.load(sys.stdin)["imports"]))')" 2
 same "it stores nothing" "$(stored)" "$before"
-must up
+must up --wait
 must up --dry-run
 ok "after an up, the plan is empty"
 
@@ -53,7 +53,7 @@ project "$db"
 cd ../ci || exit 1
 mv "$app" "$app.away"
 sed -i "s|$app/../password|$PWD/../password|" "$work/app.json"
-has "a machine without the sources changes no mount" "$(said up)" "db: unchanged"
+has "a machine without the sources changes no mount" "$(said up --wait)" "db: unchanged"
 mv "$app.away" "$app" && cd "$app" || exit 1
 
 project "$web" "$db" "$(service renew "$(bind certs /certs)")"
@@ -63,11 +63,11 @@ must up -d web
 same "its remedy works" "$(compose exec web cat /certs/cert)" new
 
 name=staging project "$(service web "" "$route")"
-has "a project cannot have another's route" "$(said up | xargs -d '\n' | grep -F '[1]')" "app.test"
+has "a project cannot have another's route" "$(said up --wait | xargs -d '\n' | grep -F '[1]')" "app.test"
 
 moved=$(service db "$(bind storage /data)")
 project "$web" "$moved"
-refusal=$(said up)
+refusal=$(said up --wait)
 has "a project keeps a written import" "$refusal" "error: this file leaves behind the volume app_bind-data"
 has "and an anonymous volume" "$refusal" "--abandon-volume own"
 same "but not an unwritten one" "$(grep -c spare <<<"$refusal")" 0
@@ -75,14 +75,14 @@ same "a dry run tells a refusal from a change" "$(said up --dry-run | tail -n 1)
 same "the service still has its data" "$(compose exec db cat /data/rows)" new
 has "its plan has the refusal" "$(said up --dry-run --output json)" '"refusals":["a written volume would be left behind'
 project "$web" "$moved" "$(service backup "$(bind data /backup)")"
-has "it does not help that another service has the volume" "$(said up)" "--abandon-volume app_bind-data"
+has "it does not help that another service has the volume" "$(said up --wait)" "--abandon-volume app_bind-data"
 project "$web"
-has "a removed service counts too" "$(said up --remove-orphans)" "nothing has changed"
+has "a removed service counts too" "$(said up --wait --remove-orphans)" "nothing has changed"
 project "$web" "$moved"
-has "each volume must be given up" "$(said up --abandon-volume own | tail -n 2 | xargs -d '\n')" "--abandon-volume app_bind-data"
-must up --abandon-volume own --abandon-volume "$(grep -o 'app_bind-data[a-z0-9_-]*' <<<"$refusal" | head -n 1)"
+has "each volume must be given up" "$(said up --wait --abandon-volume own | tail -n 2 | xargs -d '\n')" "--abandon-volume app_bind-data"
+must up --wait --abandon-volume own --abandon-volume "$(grep -o 'app_bind-data[a-z0-9_-]*' <<<"$refusal" | head -n 1)"
 project "$web" "$moved"
-must up
+must up --wait
 ok "a volume is left behind only once"
 must down
 finish

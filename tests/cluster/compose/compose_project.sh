@@ -68,7 +68,7 @@ state() {
 old="4 1 8 111" new="5 2 11 344"
 for ((count = 1; count < 100; count++)); do
 	(strace -f -o /dev/null -e trace=sendmsg,sendto -e inject=sendmsg,sendto:signal=KILL:when=$count \
-		"$CLUSTERCTL" compose --json shop4.json up; true) >/dev/null 2>&1
+		"$CLUSTERCTL" compose --json shop4.json up --wait; true) >/dev/null 2>&1
 	[ "$(state)" = "$old" ] || break
 done
 same "after $count killed clients, the project has changed at once" "$(state)" "$new"
@@ -90,7 +90,7 @@ write_project 5 5
 write_project 6 6
 # LeakSanitizer cannot run in a traced process.
 strace -f -o "$work/held" -e trace=sendmsg,sendto -e inject=sendmsg,sendto:signal=STOP:when=$((count - 2)) \
-	-E LSAN_OPTIONS=detect_leaks=0 "$CLUSTERCTL" --timeout $((90 * slowness))s compose --json shop5.json up >"$work/loser" 2>&1 &
+	-E LSAN_OPTIONS=detect_leaks=0 "$CLUSTERCTL" --timeout $((90 * slowness))s compose --json shop5.json up --wait >"$work/loser" 2>&1 &
 tracer=$!
 until_true "the first up is under way" grep -qs "stopped by SIGSTOP" "$work/held"
 must_up 6
@@ -182,7 +182,7 @@ END
 chain() { "$CLUSTERCTL" --timeout $((90 * slowness))s compose --json chain.json "$@" 2>&1 </dev/null; }
 cause() { of a sql -o jsonl "SELECT cause FROM problem WHERE subject = 'chain'"; }
 has "a run fails" "$(chain run setup; echo "exit $?")" "exit 1"
-chain up >/dev/null
+chain up --wait >/dev/null
 until_true "two services are blocked" eval 'cause | grep -q "updated: 2;"'
 has "by the one that has failed" "$(cause)" "back: it needs setup,"
 until_true "which is a problem too" is a 1 "SELECT count(*) AS n FROM problem WHERE subject = 'chain_setup'"

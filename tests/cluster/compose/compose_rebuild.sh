@@ -24,7 +24,7 @@ forget_builds() {
 	skopeo --tmpdir "$work" copy --quiet "oci-archive:$work/box.tar" containers-storage:$base || fail "cannot load the base"
 }
 compose() { clusterctl --timeout $((2 * slowness))m compose "$@" >"$work/said" 2>&1 </dev/null || fail "$* has failed: $(cat "$work/said")"; }
-up() { compose up --builder podman "$@"; }
+up() { compose up --wait --builder podman "$@"; }
 stamp() { clusterctl compose exec web cat /stamp </dev/null; }
 
 # The build fails unless the secret has the value that only .env gives it.

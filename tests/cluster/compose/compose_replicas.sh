@@ -27,9 +27,9 @@ keys() { value_of a "SELECT key FROM kv WHERE key GLOB 'clusterd/jobs/*'"; }
 limit_of() { value_of a "SELECT value FROM job_setting WHERE name = 'shop_$1' AND setting = 'max_per_node'"; }
 
 write_project '["date"]' 0
-has "an unknown volume is refused" "$(shop up)" "the service mounts no named volume date"
+has "an unknown volume is refused" "$(shop up --wait)" "the service mounts no named volume date"
 write_project '["data"]' 0
-output=$(shop up) || fail "up has failed: $output"
+output=$(shop up --wait) || fail "up has failed: $output"
 same "each replica has a volume, on its own node" \
 	"$(value_of a "SELECT job || '/' || name || '@' || node AS v FROM volume ORDER BY node" | xargs)" \
 	"shop_db/shop_data@a shop_db/shop_data@b shop_db/shop_data@c"
@@ -45,13 +45,13 @@ has "and reads the cluster's id" \
 	"$(status_field a cluster)"
 
 write_project '["data"]' 1
-has "a running service gets a warning for a limit that it cannot meet" "$(shop up)" "there are too few nodes"
+has "a running service gets a warning for a limit that it cannot meet" "$(shop up --wait)" "there are too few nodes"
 same "and not the limit" "$(limit_of web)" ""
 write_project '["data"]' 2
-output=$(shop up) || fail "up has failed: $output"
+output=$(shop up --wait) || fail "up has failed: $output"
 same "it gets one that it can meet" "$(limit_of web)" 2
 write_project '[]' 2
-has "the replicas do not get an empty shared volume instead" "$(shop up)" 'was created with `per_replica`'
+has "the replicas do not get an empty shared volume instead" "$(shop up --wait)" 'was created with `per_replica`'
 
 same "a smaller job that keeps its serving task gets no warning" "$(of a job scale shop_db 2 2>&1)" ""
 has "one that loses it does" "$(of a job scale shop_db 1 2>&1)" "warning: this stops task 1"

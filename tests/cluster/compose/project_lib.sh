@@ -26,7 +26,7 @@ write_project() {
   "command": ["sh", "-c", "echo web $1 >>/gate/log; sleep 1000; : $gate"]}}}
 END
 }
-up() { "${client:-$CLUSTERCTL}" --timeout $((90 * slowness))s compose --json "shop$1.json" up "${@:2}" 2>&1; } # VERSION [OPTION...]
+up() { "${client:-$CLUSTERCTL}" --timeout $((90 * slowness))s compose --json "shop$1.json" up --wait "${@:2}" 2>&1; } # VERSION [OPTION...]
 must_up() { up "$@" >"$work/up" || fail "up $* has failed: $(cat "$work/up")"; }
 shop() { "${client:-$CLUSTERCTL}" --timeout $((90 * slowness))s compose -p shop "$@" 2>&1 </dev/null; }
 log_is() { [ "$(xargs <"$gate/log")" = "$1" ]; }

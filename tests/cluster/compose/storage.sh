@@ -32,8 +32,8 @@ service() { # NAME MOUNTS [KEYS]
 on_node() { echo "\"deploy\": {$quick, \"placement\": {\"constraints\": [\"node.hostname == $1\"]}}"; }
 define() { (IFS=, && echo "{\"name\": \"$name\", ${top:-} \"services\": {$*}}") >"$work/project.json"; }
 compose() { "$CLUSTERCTL" --timeout $((60 * slowness))s compose --json "$work/project.json" "$@" </dev/null 2>&1; }
-up() { compose up "$@" >"$work/up" || fail "up has failed: $(cat "$work/up")"; }
-refused() { compose up >"$work/up" && fail "$1: up has succeeded"; has "$1" "$(cat "$work/up")" "$2"; }
+up() { compose up --wait "$@" >"$work/up" || fail "up has failed: $(cat "$work/up")"; }
+refused() { compose up --wait >"$work/up" && fail "$1: up has succeeded"; has "$1" "$(cat "$work/up")" "$2"; }
 in_service() { "$CLUSTERCTL" compose -p "$name" exec "$1" sh -c "$2" </dev/null 2>&1; }
 down() { "$CLUSTERCTL" compose -p "$name" down 2>/dev/null; }
 node_of() {
@@ -101,7 +101,7 @@ up
 same "once keeps the volume, and restarts nothing" "$(allocations) $(content)" "$before a:task b:1 c:1 made/cache:task"
 dags '"x-clusterd": {"seed": {"/dags": "sync"}}'
 old_worker=$(tasks_of dags_worker)
-compose up web >"$work/up" || fail "$(cat "$work/up")"
+compose up --wait web >"$work/up" || fail "$(cat "$work/up")"
 until_true "sync stops a task that is not updated, which returns without a restart policy" \
 	eval '[ "$(tasks_of dags_worker)" != "$old_worker" ] && in_service worker true'
 same "it copies only the client's changes, and deletes nothing" "$(content)" "a:task b:3 c:1 made/cache:task new:3"
@@ -223,7 +223,7 @@ compose convert --dir "$work/old" >/dev/null && of a job run "$work/old/compose.
 same "convert links only what the text names" "$(cd "$work/old" && echo *)" "code compose.flow note"
 until_true "the old form runs" in_service web 'echo task | tee /code/cache >/note'
 echo 2 >code/main
-up
+up --like-docker # as for any project that `up` has not started
 same "it keeps its content, with a warning" "$(grep -c 'code differs' "$work/up") $(in_service web 'cat /code/main')" "1 1"
 old '"x-clusterd": {"seed": {"code": "sync", "note": "once"}}'
 up
@@ -240,7 +240,7 @@ top='"volumes": {"index": {}},' define "$(service web "$index, $(bind code /code
 empty() { sed -n 's/^volume \(.*\): starts empty.*/\1/p' | xargs; }
 same "convert names the volumes that would start empty" "$(compose convert | empty)" "all-jobs moving_index moving_web cache"
 up
-same "so does up, but only once" "$(empty <"$work/up"); $(compose up | empty)" "all-jobs moving_index moving_web cache; "
+same "so does up, but only once" "$(empty <"$work/up"); $(compose up --wait | empty)" "all-jobs moving_index moving_web cache; "
 has "a user who does not own an import gets a remedy" "$(cat "$work/up")" "if the user 472 must write there"
 down
 

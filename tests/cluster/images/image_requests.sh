@@ -11,14 +11,14 @@ release() { # NAME VERSION
 		base "file:$1-$2"
 	push new.tar "$registry/$1:latest"
 }
-# project SETTINGS: the service `web` runs on every node, and has these too.
+# project SETTINGS: the service `web` runs on every node, and has these in place of `pull_policy: always`.
 project() {
 	local common='"network_mode": "host", "restart": "always", "x-clusterd": {"update": {"min_healthy": "0s"}}'
-	echo "{\"name\": \"shop\", \"services\": {\"db\": {\"image\": \"$proxy/db\", \"pull_policy\": \"missing\", $common},
-		\"web\": {\"image\": \"$proxy/web\", \"deploy\": {\"mode\": \"global\"}, ${1:+$1,} $common}}}" >shop.json
+	echo "{\"name\": \"shop\", \"services\": {\"db\": {\"image\": \"$proxy/db\", $common},
+		\"web\": {\"image\": \"$proxy/web\", \"deploy\": {\"mode\": \"global\"}, ${1:-\"pull_policy\": \"always\"}, $common}}}" >shop.json
 }
 compose() { ctl compose "$1" --json shop.json "${@:2}" 2>&1 </dev/null; }
-up() { said=$(compose up "$@") || fail "up has failed: $said"; }
+up() { said=$(compose up --wait "$@") || fail "up has failed: $said"; }
 asked() { grep -cE "$1" front/requests; }
 start_agent() {
 	HOME=$work bin/clusterd --data-dir "$work/$1" --listen 127.0.0.1:0 --name "$1" --role agent --join "$address" >>"$1.log" 2>&1 &
@@ -52,7 +52,7 @@ release db 2
 : >front/requests
 up
 same "a tag that has moved is an update" "$(ctl compose exec -p shop web sh -c 'echo $V' </dev/null)" 2
-has "but not with pull_policy: missing" "$said" "db: unchanged"
+has "but not without a pull_policy" "$said" "db: unchanged"
 same "it costs two manifests" "$(asked 'GET (index|manifest)')" 2
 up --pull always
 has "--pull replaces the policy" "$said" "db: updating"
@@ -62,7 +62,7 @@ has "--pull replaces the policy" "$said" "db: updating"
 solo() {
 	echo "{\"name\": \"solo\", \"services\": {\"a\": {\"image\": \"$proxy/$1\", \"pull_policy\": \"$2\", \"network_mode\": \"host\",
 		\"restart\": \"always\", \"x-clusterd\": {\"update\": {\"min_healthy\": \"0s\"}}}}}" >solo.json
-	ctl compose up --json solo.json >solo.out 2>&1 </dev/null || cat solo.out
+	ctl compose up --wait --json solo.json >solo.out 2>&1 </dev/null || cat solo.out
 	ctl compose exec -p solo a sh -c 'echo $V' </dev/null
 }
 release app 1
@@ -83,11 +83,11 @@ common="\"image\": \"$proxy/app\", \"network_mode\": \"host\", \"restart\": \"al
 needs() { echo "\"depends_on\": {\"$1\": {\"condition\": \"service_started\"}}"; }
 echo "{\"name\": \"trio\", \"services\": {\"a\": {$common}, \"b\": {$common, $(needs a)}, \"c\": {$common, $(needs b)},
 	\"tool\": {$common}}}" >trio.json
-trio up a
+trio up --wait a
 release app 4
 same "other work looks up a moved tag" "$(step "image = \"$proxy/app\"" 'echo $V')" 4
 same "run uses the digest that the project has" "$(trio run tool sh -c 'echo $V')" 3
-trio up a b
+trio up --wait --pull always a b
 ctl job revert trio_a >/dev/null || fail "cannot revert"
 ctl job stop trio_b >/dev/null
 is_reverted() { [ "$(version_of_a 2>/dev/null)" = 3 ]; }
@@ -99,7 +99,7 @@ ctl compose down -p trio >/dev/null 2>&1
 
 # --- Without the registry
 kill "$proxy_pid"
-said=$(compose up) && fail "up has not checked its tag"
+said=$(compose up --wait) && fail "up has not checked its tag"
 has "up names the cause" "$said" "the registry cannot be reached"
 has "and the remedy" "$said" 'pass `--pull missing` or set `pull_policy: missing`'
 up --pull missing
@@ -109,14 +109,14 @@ project '"pull_policy": "never", "environment": {"LEVEL": "debug"}'
 up
 has "and a change with pull_policy: never" "$said" "web: updating"
 sed -i 's|/web"|/web:other"|' shop.json
-has "which refuses an unknown tag" "$(compose up)" "the cluster does not have the image $proxy/web:other"
-has "a wrong policy is refused" "$(compose up --pull sometimes)" "--pull takes always, missing or never"
+has "which refuses an unknown tag" "$(compose up --wait)" "the cluster does not have the image $proxy/web:other"
+has "a wrong policy is refused" "$(compose up --wait --pull sometimes)" "--pull takes always, missing or never"
 said=$(service pinned "image = \"$proxy/web\"")
 digest=$(grep -o '@sha256:[0-9a-f]*' <<<"$said") || fail "job run names no digest: $said"
 same "the digest that job run names needs no registry" "$(step "image = \"$proxy/web$digest\"" 'echo $V')" 2
 compose down >/dev/null
 printf '#!/bin/sh\necho cannot load a library >&2; exit 127\n' | tee bin/docker >bin/docker-compose
 chmod +x bin/docker bin/docker-compose
-has "a Compose that cannot start says why" "$(PATH=$work/bin:$PATH ctl compose up 2>&1)" "docker-compose: cannot load a library"
+has "a Compose that cannot start says why" "$(PATH=$work/bin:$PATH ctl compose up --wait 2>&1)" "docker-compose: cannot load a library"
 stop_node
 finish

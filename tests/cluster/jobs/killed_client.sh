@@ -62,7 +62,6 @@ project_details() {
 	[ "$(renewal)" = "$first_renewal" ] || echo renewed
 }
 up_plain() { must compose up --json plain.json --wait && first_renewal=$(renewal); }
-up_like_docker() { must compose up --json docker.json --wait && first_renewal=$(renewal); }
 check_compose() {
 	local details=project_details services='"services": {"db": {"image": "box", "command": ["sleep", "1000"],
 		"volumes": [{"type": "volume", "target": "/data"}], "deploy": {"update_config": {"monitor": "100ms"}}}}'
@@ -70,12 +69,11 @@ check_compose() {
 	make_image box.tar '{"StopSignal": "KILL"}' base
 	push box.tar library/box:latest
 	echo "{\"name\": \"shop\", $services}" >plain.json
-	echo "{\"name\": \"shop\", \"x-clusterd\": {\"like_docker\": true}, $services}" >docker.json
 	up_plain
 	must compose up --json plain.json --wait -V
 	same "the new volume has the name that a later up gives it" "$(source_has shop_db "data-$(renewal)")" 1
-	interrupt up_plain compose up --json docker.json --wait -V
-	interrupt up_like_docker compose down --project-name shop
+	interrupt up_plain compose up --json plain.json --wait -V
+	interrupt up_plain compose down --project-name shop
 }
 
 worker=(--name mail --env "PYTHONPATH=$compose_here/../../../sdk/python" --workflows Mail --token-env STEPS -- python3 -B w.py)

@@ -16,7 +16,7 @@ cat >project.json <<'JSON'
  "command": ["sh", "-c", "mkdir -p /tmp/public; echo plain answer >/tmp/public/plain-request; exec busybox httpd -f -p 80 -h /tmp"],
  "x-clusterd": {"nodes": ["b"], "route": {"host": "app.localhost", "path": "/public", "port": 80}}}}}
 JSON
-of a compose --json project.json up >"$work/up" 2>&1 || fail "up has failed: $(cat "$work/up")"
+of a compose --json project.json up --wait >"$work/up" 2>&1 || fail "up has failed: $(cat "$work/up")"
 direct=$(value_of a "SELECT address || ':' || port AS a FROM endpoint WHERE job = 'app_web'")
 gets() { [ "$(curl -sk -m 5 "$@")" = "plain answer" ]; }
 is_routed() { gets --resolve "app.localhost:443:$(address_in a)" https://app.localhost/public/plain-request; }

@@ -143,17 +143,15 @@ static void keys_become_settings(void **state)
 		{"'environment': {'A': '$$x\\n', 'B': null}", "env = {'A': '$x\\n'}"},
 		{"'entrypoint': ['e'], 'command': ['c']", "exec = ['e', 'c']\n  directory = image"},
 		{"'read_only': true", "read_only_root = true"},
-		{"'restart': 'on-failure:3'", "retries = 3\n  restart_on_success = false"},
+		{"'restart': 'on-failure:3'", "retries = 3\n  end_alone = true\n  restart_on_success = false"},
 		{"'restart': 'no', 'scale': 2", "retries = 0\n  end_alone = true\n  restart_on_success = false"},
 		{"'cpus': 0.5", "cpu_limit = 0.500"},
 		{"'deploy': {'resources': {'limits': {'cpus': '2'}}}", "cpu_limit = 2.000"},
 		{"'restart': 'unless-stopped'", "retries = unlimited\n  update"},
-		{"'deploy': {'mode': 'replicated'}", "retries = unlimited\n  update"},
-		{"'deploy': {'mode': 'replicated-job'}", "retries = unlimited"},
-		{"'deploy': {'update_config': {'parallelism': 1}}", "retries = unlimited\n  update"},
-		{"'deploy': {'placement': {'constraints': ['node.hostname == a']}}", "retries = unlimited\n  update"},
-		{"'deploy': {'replicas': 1}", "retries = 0"},
-		{"'restart': 'no', 'deploy': {'mode': 'replicated'}", "retries = 0"},
+		{"'restart': 'always', 'scale': 2", "retries = unlimited\n  update"},
+		{"'deploy': {'mode': 'replicated'}", "retries = 0"},
+		{"'deploy': {'mode': 'replicated-job'}", "retries = 0"},
+		{"'deploy': {'replicas': 2}", "retries = 0\n  end_alone = true"},
 		{"'deploy': {'restart_policy': {'max_attempts': 3, 'window': '2m'}}",
 	         "retries = 3\n  retries_within = 120000ms"},
 		{"'healthcheck': {'test': ['CMD-SHELL', 'x']}", "exec: ['/bin/sh', '-c', 'x'],\n    interval: 30000ms"},
@@ -229,9 +227,6 @@ static void no_key_is_ignored(void **state)
 	translate("'labels': {'a': 'b'}, 'x-other': 1, 'privileged': false", "");
 	assert_int_equal(project.refusals.count, 0);
 	assert_int_equal(project.warnings.count, 1);
-	translate("'scale': 2", "");
-	assert_int_equal(project.warnings.count, 1);
-	assert_non_null(strstr(project.warnings.all[0], "always restarted"));
 }
 
 static void an_image_adds_its_volumes_and_check(void **state)
@@ -330,6 +325,8 @@ static void only_internal_networks_close_a_service(void **state)
 static void an_adopted_service_keeps_its_text(void **state)
 {
 	(void)state;
+	compose_words_add(&deployed, &arena, "a");
+	compose_words_add(&deployed, &arena, "job p_a {\n  type = service\n}\n");
 	translate("'scale': 2, 'restart': 'always'", "");
 	const char *before = arena_string(&arena, slice_of(project.jobs[0].text));
 	assert_false(project.jobs[0].has_new_keys);
@@ -616,14 +613,47 @@ static void strictness_cannot_be_turned_off(void **)
 	assert_non_null(strstr(project.refusals.all[0], "every project is strict"));
 }
 
-static void a_file_for_swarm_is_not_always_restarted(void **)
+static void like_docker_changes_no_job(void **)
 {
-	static const char keys[] = "'deploy': {'mode': 'replicated-job'}";
-	translate(keys, ", 'b': {'image': 'i', 'depends_on': {'a': {'condition': 'service_completed_successfully'}}}");
-	assert_true(has(0, "retries = 0"));
+	translate("'scale': 2", "");
+	const char *text = arena_string(&arena, slice_of(project.jobs[0].text));
+	assert_false(project.confirms_mode);
+	assert_int_equal(project.jobs[0].pull_policy, PULL_MISSING);
 	options = ", 'x-clusterd': {'like_docker': true}";
-	translate(keys, "");
-	assert_true(has(0, "retries = 0"));
+	translate("'scale': 2", "");
+	assert_true(project.confirms_mode);
+	assert_string_equal(project.jobs[0].text, text);
+}
+
+static void a_service_keeps_restart_settings_that_mean_the_same(void **state)
+{
+	/* Each row has the deployed settings, the file's keys, and whether the job then has `end_alone`, `retries` and a warning. */
+	static const struct {
+		const char *deployed, *keys;
+		bool ends_alone, has_retries, warns;
+	} cases[] = {
+		{"  retries = 0\n  restart_on_success = false\n", "'scale': 1", false, true, false},
+		{"  retries = 0\n  restart_on_success = false\n", "'scale': 2", true, true, false},
+		{"  retries = unlimited\n  restart_on_success = false\n", "'restart': 'on-failure'", false, true,
+	         false},
+		{"", "'scale': 2, 'restart': 'always'", false, false, false},
+		{"", "'scale': 2", true, true, true},
+		{"  retries = unlimited\n", "'scale': 2, 'restart': 'always'", false, true, false},
+		{"  retries = unlimited\n", "'deploy': {'mode': 'replicated'}", true, true, true},
+		{"  retries = 0\n  end_alone = true\n", "'scale': 1", true, true, false},
+		{"  retries = unlimited\n  restart_on_success = false\n",
+	         "'scale': 2, 'restart': 'always', 'x-clusterd': {'restart_on_success': false}", false, true, false},
+	};
+	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+		compose_words_add(&deployed, &arena, "a");
+		compose_words_add(&deployed, &arena,
+		                  compose_format(&arena, "job p_a {\n  type = service\n%s}\n", cases[i].deployed));
+		translate(cases[i].keys, "");
+		assert_int_equal(has(0, "end_alone = true"), cases[i].ends_alone);
+		assert_int_equal(has(0, "retries = "), cases[i].has_retries);
+		assert_int_equal(project.warnings.count, cases[i].warns);
+		finish(state);
+	}
 }
 
 static void an_edited_source_is_another_mount(void **state)
@@ -660,7 +690,8 @@ int main(void)
 		cmocka_unit_test_teardown(a_mount_is_the_same_from_any_directory, finish),
 		cmocka_unit_test_teardown(an_edited_source_is_another_mount, finish),
 		cmocka_unit_test_teardown(strictness_cannot_be_turned_off, finish),
-		cmocka_unit_test_teardown(a_file_for_swarm_is_not_always_restarted, finish),
+		cmocka_unit_test_teardown(like_docker_changes_no_job, finish),
+		cmocka_unit_test_teardown(a_service_keeps_restart_settings_that_mean_the_same, finish),
 		cmocka_unit_test_teardown(two_paths_never_get_one_volume, finish),
 		cmocka_unit_test_teardown(no_key_is_ignored, finish),
 		cmocka_unit_test_teardown(an_image_adds_its_volumes_and_check, finish),

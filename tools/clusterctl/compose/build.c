@@ -148,7 +148,8 @@ static const char *identify_base(void *context, const char *name)
 	return identity[0] != '\0' && history != NULL && strstr(history, "ONBUILD") == NULL ? identity : NULL;
 }
 
-/* Docker prefers an image that it has or can pull, unless it is told to build. */
+/* Docker prefers an image that it has or can pull, unless it is told to build. `convert` has no option for that, and its
+ * result must not have old code. */
 static bool needs_build(struct builder *builder, const struct compose_job *job)
 {
 	struct compose *compose = builder->compose;
@@ -159,16 +160,13 @@ static bool needs_build(struct builder *builder, const struct compose_job *job)
 	             (compose->has_pull_policy ? compose->pull_policy == PULL_ALWAYS : json_is(policy, "always"));
 	if (only_builds(compose) || compose_option(compose, "--build") != NULL || json_is(policy, "build"))
 		return true;
-	if (builder->by_compose && compose->project.like_docker)
+	if (builder->by_compose && compose->arguments->command->run != run_compose_convert)
 		return !((pulls || (may_pull && inspect(builder, job).size == 0)) &&
 		         run_step(builder, PROGRAM_ARGV("docker", "pull", name_of(compose, job))) == EXIT_DONE) &&
 		       inspect(builder, job).size == 0;
 	if (pulls)
 		fprintf(stderr, "warning: %s is built, not pulled; to run the published %s, pass --no-build\n",
 		        job->service, name_of(compose, job));
-	else if (builder->by_compose && compose->arguments->command->run != run_compose_convert)
-		compose_note(compose,
-		             compose_format(&compose->arena, "%s is built even without --build", job->service));
 	return true;
 }
 
@@ -466,8 +464,6 @@ static int build(struct compose *compose)
 		if (job->build.count == 0 && json_kind(key_of(compose, job, "build")) == JSON_OBJECT)
 			code = FAIL_WITH(EXIT_FAILED, "services.%s.build: its Dockerfile does not exist", job->service);
 	}
-	if (code == EXIT_DONE && compose_option(compose, "--build-arg") != NULL)
-		compose_note(compose, "`up` builds again, without --build-arg");
 	return code == EXIT_DONE && (code = compose_stage(compose, NULL)) == EXIT_DONE ? build_selected(&builder)
 	                                                                               : code;
 }

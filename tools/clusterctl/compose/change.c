@@ -6,8 +6,6 @@
 #include "parts.h"
 #include "workflows/registration.h"
 
-#include "records/version.h"
-
 #include <stdlib.h>
 
 /* A job cannot need one that was never registered, so with --no-deps such a service counts as scaled to 0. */
@@ -110,8 +108,6 @@ int compose_change(struct compose *compose, enum project_action action, struct c
 	change.revert_to = revert_to;
 	change.services = compose_names(services, &change.n_services);
 	int code = compose_read_revision(compose);
-	if (code == EXIT_DONE && check_needs(compose->context, REQUEST_WITH(change_project, &change)) != 0)
-		code = report(compose->context);
 	/* The default revision must be the same to the user and to the cluster. */
 	change.conditional = action == PROJECT_REVERT;
 	change.expected = compose->revision;
@@ -143,9 +139,7 @@ int compose_spare_orphans(struct compose *compose)
 		if (compose_job_of(&compose->project, present.all[i]) != NULL)
 			compose_words_add(&own, &compose->arena, present.all[i]);
 	}
-	if (own.count < present.count)
-		compose_note(compose, "this includes services that are not in the file or its enabled profiles");
-	if (own.count == present.count || !compose->project.like_docker)
+	if (own.count == present.count)
 		return code;
 	print_error("services that are not in the file or its enabled profiles are left as they are");
 	compose->named = own;
@@ -161,7 +155,9 @@ static int control(struct compose *compose)
 	int code = compose_find_name(compose);
 	if (code != EXIT_DONE || (code = compose_spare_orphans(compose)) != EXIT_DONE)
 		return code;
-	compose->only_starts = compose->project.like_docker && !GIVEN(compose, "--wait");
+	compose->only_starts = !GIVEN(compose, "--wait") && compose->wait_limit == 0;
+	if (action != PROJECT_STOP && compose->only_starts)
+		compose_warn_of_mode(compose, "only `start --wait` waits until a stopped service is healthy again");
 	if (action != PROJECT_START)
 		fprintf(stderr, "note: files outside volumes are not kept; a task always starts from its image\n");
 	if (action != PROJECT_STOP)

@@ -18,9 +18,10 @@
 	EXCLUDE_FLAG
 #define STOP_FLAG {"--stop-timeout", "-t", "SECONDS", "replace stop_grace_period; so does --timeout without a unit"}
 #define WAIT_FLAGS \
-	{"--wait", NULL, NULL, "wait until the services are ready (default, but not with like_docker)"}, \
+	{"--wait", NULL, NULL, "wait until the services are ready"}, \
 	{"--wait-timeout", NULL, "SECONDS", "fail if they are not ready by then"}
-#define ORPHANS_FLAG {"--remove-orphans", NULL, NULL, "with like_docker, include the services that are not in the file"}
+#define ORPHANS_FLAG {"--remove-orphans", NULL, NULL, "include the services that are not in the file"}
+#define MODE_FLAG {"--like-docker", NULL, NULL, "confirm Docker's behaviour for a project from release 0.11 or earlier"}
 #define FORMAT_FLAG {"--format", NULL, "FORMAT", "table, or json with Compose's names"}
 #define PREFIX_FLAG {"--no-log-prefix", NULL, NULL, "do not start each line with its service"}
 #define VERB(verb, values, least, most, handler) \
@@ -30,8 +31,8 @@ static const struct flag project_flags[] = {PROJECT_FLAGS("-f"), {NULL, NULL, NU
 const struct flag *const compose_project_flags = project_flags;
 
 static const struct command_line commands[] = {
-	{VERB("up", "[SERVICE…]", 0, -1, up), .example = "clusterctl compose up",
-	 .summary = "start or update the services of a Compose file, and wait until they are ready",
+	{VERB("up", "[SERVICE…]", 0, -1, up), .example = "clusterctl compose up --wait",
+	 .summary = "start or update the services of a Compose file, and print their output",
 	 .flags = {PROJECT_FLAGS("-f"), BUILD_FLAGS,
 		{"--dry-run", NULL, NULL, "only print what would change; exit with 1 if anything would"},
 		{"--abandon-volume", NULL, "NAME", "leave this volume behind with its data; may be repeated"},
@@ -39,8 +40,8 @@ static const struct command_line commands[] = {
 		{"--remove-orphans", NULL, NULL, "stop the project's services that are not in the file"},
 		{"--force-recreate", NULL, NULL, "replace the tasks even if nothing has changed"},
 		{"--no-deps", NULL, NULL, "neither start nor wait for the services that the named ones depend on"},
-		{"--detach", "-d", NULL, "with like_docker, return once new services have started"},
-		{"--build", NULL, NULL, "build the images even if Docker has them (default, but not with like_docker)"},
+		{"--detach", "-d", NULL, "return once new services have started"},
+		{"--build", NULL, NULL, "build the images even if Docker has them"},
 		WAIT_FLAGS,
 		{"--scale", NULL, "SERVICE=N", "run this many replicas; may be repeated"},
 		{"--sync", NULL, "PATH", "sync this path, although it had `seed: once` in an earlier file; may be repeated"},
@@ -49,12 +50,12 @@ static const struct command_line commands[] = {
 		{"--abort-on-container-failure", NULL, NULL, "the same when one fails"},
 		{"--exit-code-from", NULL, "SERVICE", "the same, and exit with this service's code"},
 		{"--attach-dependencies", NULL, NULL, "print the output of dependencies too"}, PREFIX_FLAG,
-		{"--pull", NULL, "POLICY", "always, missing or never, in place of each service's pull_policy"}}},
+		{"--pull", NULL, "POLICY", "always, missing or never, in place of each service's pull_policy"}, MODE_FLAG}},
 	{VERB("down", "[SERVICE…]", 0, -1, down), .example = "clusterctl compose down",
 	 .summary = "stop and remove the services of a project, and keep its volumes",
 	 .flags = {PROJECT_FLAGS("-f"),
 		{"--volumes", "-v", NULL, "also delete the file's named volumes, and the anonymous ones"},
-		ORPHANS_FLAG, STOP_FLAG}},
+		ORPHANS_FLAG, STOP_FLAG, MODE_FLAG}},
 	{VERB("stop", "[SERVICE…]", 0, -1, control), .example = "clusterctl compose -p shop stop web",
 	 .summary = "stop services of a project, so that `start` can start them again",
 	 .flags = {PROJECT_FLAGS("-f"), STOP_FLAG}},
@@ -149,13 +150,13 @@ static const struct command_line commands[] = {
 		{"--entrypoint", NULL, "COMMAND", "replace the entry point; it is split into words"},
 		{"--user", "-u", "USER", "run as this user"},
 		{"--workdir", "-w", "DIR", "start in this directory"},
-		{"--interactive", "-i", NULL, "pass standard input on, even if it is not a terminal"},
+		{"--interactive", "-i", NULL, "accepted as in Compose; input is always passed on"},
 		{"--no-tty", "-T", NULL, "give the command no terminal, even if this is one"},
 		{"--detach", "-d", NULL, "return once it has started, and print the name of its job"},
-		{"--build", NULL, NULL, "build the images even if Docker has them (default, but not with like_docker)"},
+		{"--build", NULL, NULL, "build the images even if Docker has them"},
 		{"--rm", NULL, NULL, "accepted as in Compose; the task is always removed"},
 		{"--pull", NULL, "POLICY", "always, missing or never (default: missing, or a service's `never`)"},
-		{"--tty", "-t", NULL, "give the command a terminal, even if this is none"}}},
+		{"--tty", "-t", NULL, "give the command a terminal, even if this is none"}, MODE_FLAG}},
 	{VERB("convert", "", 0, 0, convert), .example = "clusterctl compose convert >shop.flow",
 	 .summary = "print the .flow file that `compose up` would run",
 	 .flags = {PROJECT_FLAGS("-f"), BUILD_FLAGS,

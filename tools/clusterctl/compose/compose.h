@@ -13,8 +13,6 @@
 #define COMPOSE_NOTHING (-2) /* in place of an exit code: the command ends early, with success */
 #define COMPOSE_FLOW "compose.flow"
 
-#define LIKE_DOCKER_KEY "clusterd/like_docker/" /* and a project that has the option; for commands that read no file */
-
 struct compose {
 	struct context *context;
 	const struct arguments *arguments;
@@ -28,12 +26,14 @@ struct compose {
 	struct compose_words pins;         /* pairs of an image and the digest that its description is of */
 	bool has_pull_policy;              /* --pull has replaced that of each service */
 	enum pull_policy pull_policy;
-	struct compose_words selected; /* the services that are to run */
-	struct compose_words named;    /* the services that the command is about; none: all */
-	bool only_starts;              /* a new service is awaited until it has started, whatever becomes of it */
-	msec wait_limit;               /* 0: none */
-	bool is_applied;               /* it only follows the jobs of `apply` */
-	const char *refusal;           /* that the client has found in a dry run, or NULL */
+	struct compose_words selected;       /* the services that are to run */
+	struct compose_words named;          /* the services that the command is about; none: all */
+	bool only_starts;                    /* a new service is awaited until it has started, whatever becomes of it */
+	msec wait_limit;                     /* 0: none */
+	bool is_applied;                     /* it only follows the jobs of `apply` */
+	const char *refusal;                 /* that the client has found in a dry run, or NULL */
+	struct compose_words kept_anonymous; /* the services whose anonymous volumes `down` does not renew */
+	bool records_mode;                   /* The project's key is missing, or `kept_anonymous` has changed. */
 	bool all_profiles;
 	bool knows_mounts; /* compose_learn_mounts has run */
 	bool dry_run;
@@ -61,8 +61,6 @@ const char *compose_option(const struct compose *compose, const char *name);
 #define GIVEN(compose, name) (compose_option(compose, name) != NULL)
 /* Leaves the result as it is without the option. */
 int compose_read_seconds(const struct compose *compose, const char *option, msec *ret_time);
-/* Tells of a difference from Docker, unless the file has chosen. */
-void compose_note(const struct compose *compose, const char *difference);
 int compose_stop_job(struct compose *compose, const char *id);
 #define COMPOSE_WAITING(compose) {.context = (compose)->context, .interval = 50, .interval_max = 500}
 /* wait_more, which also obeys --wait-timeout. */
@@ -84,7 +82,7 @@ struct compose_words compose_command(struct compose *compose, const char *file, 
 int compose_retranslate(struct compose *compose);
 /* Whether the file may have this service in a profile that is not enabled. With --json, that is not known: false. */
 bool compose_may_be_disabled(struct compose *compose, const char *service);
-/* Sets `name` and `project.like_docker`, and loads the project only if no option gives the name. */
+/* Sets `name`. It loads the project unless an option gives the name and none gives a file. */
 int compose_find_name(struct compose *compose);
 int compose_find_named(struct compose *compose); /* the same, and fails if one of `named` does not exist */
 /* Loads the project, and selects the named services with those that they need; without names, all. */
@@ -94,6 +92,17 @@ bool compose_try_cluster(struct compose *compose);
 /* Prints the refusals, if there are any, and otherwise the warnings if `with_warnings`. */
 int compose_judge(struct compose *compose, bool with_warnings);
 bool compose_is_selected(const struct compose *compose, const struct compose_job *job);
+
+/* ---- mode.c ---- */
+
+/* The key that the cluster keeps below `directory` for a job or a project, whose name may have a namespace. */
+char *compose_key(struct compose *compose, const char *directory, const char *name);
+/* Sets `kept_anonymous`, and refuses a project whose change to Docker's behaviour is not confirmed. A dry run goes on. */
+int compose_check_mode(struct compose *compose);
+/* After compose_check_mode, writes the project's key if that is needed. */
+int compose_record_mode(struct compose *compose);
+/* A command that is not refused for such a project tells of its change with this. */
+void compose_warn_of_mode(struct compose *compose, const char *change);
 
 /* ---- stage.c ---- */
 
@@ -112,7 +121,7 @@ int compose_learn_images(struct compose *compose, bool asks_cluster, bool builds
 
 /* ---- change.c ---- */
 
-/* Connects, refuses servers that have no projects, and sets `revision`. */
+/* Connects, and sets `revision`. */
 int compose_read_revision(struct compose *compose);
 char **compose_names(struct compose_words words, size_t *ret_count); /* for a list in a request */
 struct compose_words compose_flag_words(struct context *context,
@@ -124,7 +133,7 @@ int compose_show(struct compose *compose, struct slice json, bool waits);
 /* All of these, for any action but PROJECT_UP. Without services, it is for all. */
 int compose_change(struct compose *compose, enum project_action action, struct compose_words services,
                    uint64_t revert_to);
-/* Without `named`, Docker acts only on the services of the file. Sets `named` to those, or tells of the others. */
+/* Without `named`, Docker acts only on the services of the file. Sets `named` to those, and tells of the others. */
 int compose_spare_orphans(struct compose *compose);
 
 /* ---- exec.c, inspect.c, tasks.c, logs.c and changed_files.c ---- */
@@ -149,8 +158,9 @@ void compose_print(const struct compose *compose, struct buffer *out);
 int compose_register(struct compose *compose, struct slice text, enum registration_mode mode, struct buffer *ret_json);
 /* Refuses a role that cannot store the secrets. With `keeps`, it warns of changed ones that running services have. */
 int compose_check_secrets(struct compose *compose, bool keeps);
-/* Gives these services, or all, empty anonymous volumes from their next `up` on. The old ones are kept. */
-int compose_renew(struct compose *compose, struct compose_words services, bool only_notes);
+/* Gives these services, or all, empty anonymous volumes from their next `up` on. The old ones are kept. Without `forces`,
+ * it spares `kept_anonymous`. Call parts_begin first. */
+int compose_renew(struct compose *compose, struct compose_words services, bool forces);
 int compose_learn_renewals(struct compose *compose);
 /* Stores the secrets that the one-off job names. */
 int compose_put_secrets(struct compose *compose);

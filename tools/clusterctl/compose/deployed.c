@@ -15,9 +15,9 @@ int compose_learn_mounts(struct compose *compose)
 	int code = compose_query(compose, PROJECT_BIND_VOLUMES, NULL, &input->shared_volumes);
 	if (code == EXIT_DONE)
 		code = compose_query(compose, PROJECT_OLD_BIND_VOLUMES, NULL, &input->old_volumes);
-	if (code != EXIT_DONE || !compose->project.has_binds)
-		return code;
-	if ((code = compose_query(compose, PROJECT_VOLUME_SOURCES, NULL, &input->volume_sources)) == EXIT_DONE)
+	if (code == EXIT_DONE && compose->project.has_binds)
+		code = compose_query(compose, PROJECT_VOLUME_SOURCES, NULL, &input->volume_sources);
+	if (code == EXIT_DONE)
 		code = compose_query(compose, PROJECT_DEPLOYED_TEXTS, NULL, &input->deployed);
 	return code == EXIT_DONE && input->deployed.count > 0 ? compose_retranslate(compose) : code;
 }
@@ -47,7 +47,7 @@ static bool is_replaced(struct compose *compose, const char *const *row)
 	       !compose_may_be_disabled(compose, row[SERVICE]);
 }
 
-/* After `up -V` or Docker's `down`, a service is meant to get a new anonymous volume. */
+/* After `up -V` or `down`, a service is meant to get a new anonymous volume. */
 static bool is_renewed(struct compose *compose, const struct compose_job *job, const char *const *row)
 {
 	for (size_t i = 0; i < job->anonymous.count; i++) {

@@ -129,6 +129,8 @@ static int down(struct compose *compose)
 	bool deletes = flag_given(arguments, "--volumes");
 	int code = GIVEN(compose, "--file") || (deletes && GIVEN(compose, "--json")) ? compose_load(compose)
 	                                                                             : compose_find_name(compose);
+	if (code == EXIT_DONE)
+		code = compose_check_mode(compose);
 	if (code == EXIT_DONE && (code = compose_spare_orphans(compose)) == EXIT_DONE && deletes &&
 	    compose->named.count > 0)
 		return FAIL_WITH(EXIT_USAGE, "--volumes is for the whole project; use %s`volume delete` for one volume",
@@ -137,15 +139,15 @@ static int down(struct compose *compose)
 		code = find_own_volumes(compose);
 	if (code == EXIT_DONE && deletes && (code = compose_read_revision(compose)) == EXIT_DONE)
 		code = delete_volumes(compose, true);
-	bool renews_with_it = code == EXIT_DONE && !deletes && compose->project.like_docker;
-	if (renews_with_it) {
-		parts_begin(compose->context);
-		code = compose_renew(compose, compose->named, false);
+	parts_begin(compose->context);
+	if (deletes && compose->kept_anonymous.count > 0) {
+		compose->kept_anonymous.count = 0;
+		compose->records_mode = true;
 	}
+	if (code == EXIT_DONE && (code = compose_record_mode(compose)) == EXIT_DONE && !deletes)
+		code = compose_renew(compose, compose->named, false);
 	if (code == EXIT_DONE && (code = name_one_offs(compose)) == EXIT_DONE)
 		code = compose_change(compose, PROJECT_DOWN, compose->named, 0);
-	if (code == EXIT_DONE && !deletes && !renews_with_it)
-		code = compose_renew(compose, compose->named, true);
 	if (code == EXIT_DONE)
 		code = await_one_offs(compose);
 	if (code == EXIT_DONE && deletes)

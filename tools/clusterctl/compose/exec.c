@@ -29,11 +29,12 @@ void compose_complete_env(struct compose *compose, struct compose_words *env)
 		bool found = strcmp(each->flag->name, "--env") == 0 && strchr(each->value, '=') == NULL &&
 		             getenv(each->value) == NULL && compose->input.world.variable != NULL &&
 		             compose->input.world.variable(compose, each->value, &value);
-		if (found && compose->project.like_docker)
+		if (found) {
 			compose_words_add(env, &compose->arena,
 			                  compose_format(&compose->arena, "%s=%s", each->value, buffer_string(&value)));
-		else if (found)
-			compose_note(compose, "--env does not read the .env file");
+			if (compose->input.one_off == nullptr)
+				compose_warn_of_mode(compose, "--env takes a value from the .env file");
+		}
 		buffer_finish(&value);
 	}
 }
@@ -83,7 +84,8 @@ static int exec(struct compose *compose)
 	struct compose_words env = {0};
 	for (size_t i = 0; i < call.env_count; i++)
 		compose_words_add(&env, &compose->arena, call.env[i]);
-	compose_complete_env(compose, &env);
+	if (code == EXIT_DONE)
+		compose_complete_env(compose, &env);
 	call.env = env.all;
 	call.env_count = env.count;
 	return code == EXIT_DONE ? run_beside(compose, tasks.all, call) : code;

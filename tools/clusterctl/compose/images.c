@@ -93,9 +93,8 @@ static int describe_pulled(struct compose *compose, const struct compose_job *jo
 		code = report(context);
 		if (remedy[0] != '\0')
 			fprintf(stderr, "%s\n", remedy + 1);
-		if (compose->project.like_docker)
-			fprintf(stderr, "The nodes pull images themselves. Push one that only your Docker has, or use "
-			                "`build`.\n");
+		fprintf(stderr,
+		        "The nodes pull images themselves. Push one that only your Docker has, or use `build`.\n");
 		return code;
 	}
 	*ret_description = json_check(reply.payload, NULL) == 0 ? arena_string(&compose->arena, reply.payload) : "{}";
@@ -183,7 +182,7 @@ int compose_learn_images(struct compose *compose, bool asks_cluster, bool builds
 		code = describe_pulled(compose, job, &description);
 		compose_add_pair(compose, &compose->descriptions, job->service, description);
 	}
-	if (code == EXIT_DONE && project->like_docker && !compose->has_pull_policy)
+	if (code == EXIT_DONE && !compose->has_pull_policy)
 		warn_of_local_images(compose);
 	if (code == EXIT_DONE && builds)
 		code = compose_build_images(compose);

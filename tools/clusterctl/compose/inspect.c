@@ -5,7 +5,6 @@
 
 #include "base/json_reader.h"
 #include "base/json_writer.h"
-#include "records/version.h"
 #include "workflow/jobs/job.h"
 
 #include <time.h>
@@ -42,9 +41,6 @@ int compose_print_rows(struct compose *compose, const char *sql, size_t count, b
 		puts(json_keep(&compose->arena, json_at(row, 0)));
 	if (!bare)
 		output_report(compose->context->form, &reply, stdout);
-	if (!bare && !GIVEN(compose, "--all") &&
-	    memmem(reply.payload.data, reply.payload.size, "\"exited (", 9) != NULL)
-		compose_note(compose, "exited tasks are listed even without --all");
 	reply_finish(&reply);
 	return EXIT_DONE;
 }
@@ -79,14 +75,9 @@ static int ps(struct compose *compose)
 	                     : WANTS_JSON(compose)        ? as_docker(compose)
 	                                                  : "*";
 	bool bare = column[0] != '*';
-	/* Without any of the newer options, a task that has exited by itself stays in the list even after `down`. */
-	bool strict = bare || status != NULL || compose->project.like_docker;
-	const char *ended = !all ? "0" : PS_IS_NOT_REMOVED;
-	code = code == EXIT_DONE ? need_client(compose->context) : code;
-	bool has_view = code == EXIT_DONE && cluster_has_feature(compose->context, FEATURE_NAMESPACES) != 0;
-	const char *text = compose_format(&compose->arena, PS_FORMAT, has_view ? "" : PS_OLD_INGRESS, all, column,
-	                                  PS_TASKS, ended, !strict, status != NULL ? status : "", !bare,
-	                                  GIVEN(compose, "--all") || !compose->project.like_docker);
+	const char *text = compose_format(&compose->arena, PS_FORMAT, all, column, PS_TASKS,
+	                                  all ? PS_IS_NOT_REMOVED : "0", status != NULL ? status : "", !bare,
+	                                  GIVEN(compose, "--all"));
 	code = code == EXIT_DONE ? compose_print_rows(compose, text, 2, bare) : code;
 	return code == EXIT_DONE ? report_steps(compose) : code;
 }

@@ -5,7 +5,6 @@
 #include "ask.h"
 #include "input.h"
 #include "executor/files/file_io.h"
-#include "queries/cluster.h"
 #include "records/namespace.h"
 
 #include <assert.h>
@@ -422,7 +421,6 @@ int compose_find_name(struct compose *compose)
 	const char *name = flag_value(compose->arguments, "--project-name");
 	bool has_file = first_file(compose) != NULL || getenv("COMPOSE_FILE") != NULL;
 	bool has_json = flag_given(compose->arguments, "--json");
-	struct compose_words keys;
 	if (name == NULL && !has_file && !has_json && find_directory(compose) == EXIT_DONE &&
 	    !has_default_file(compose, compose->input.directory))
 		name = getenv("COMPOSE_PROJECT_NAME");
@@ -432,10 +430,7 @@ int compose_find_name(struct compose *compose)
 	name = name_short(slice_of(name)).data; /* Messages name the project of another namespace with its prefix. */
 	if (name[0] == '\0' || name[strspn(name, NAME_CHARACTERS)] != '\0')
 		return FAIL_WITH(EXIT_USAGE, "the name of a project consists of lowercase letters, digits, - and _");
-	int code = compose_cells(compose, SQL(KEY_EXISTS, compose_format(&compose->arena, LIKE_DOCKER_KEY "%s", name)),
-	                         &keys);
-	compose->project.like_docker = keys.count > 0;
-	return keys.count > 0 && first_file(compose) != NULL ? compose_load(compose) : code;
+	return first_file(compose) != NULL ? compose_load(compose) : EXIT_DONE;
 }
 
 int compose_find_named(struct compose *compose)

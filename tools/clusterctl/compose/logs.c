@@ -65,11 +65,11 @@ static FILE *take(void *context, struct log_line *line)
 	if (line == NULL || (view->index != 0 && view->index != line->task + 1))
 		return NULL;
 	snprintf(id, sizeof id, "%llu", (unsigned long long)line->allocation);
-	line->task += (compose->project.like_docker || view->attached) && compose->context->form == OUTPUT_TABLE;
+	line->task += compose->context->form == OUTPUT_TABLE;
 	line->label = GIVEN(compose, "--no-log-prefix") ? "" : line->label;
 	if (view->attached)
 		return line->standard_error ? stderr : stdout;
-	return compose->project.like_docker && compose_words_have(&view->over, id) ? NULL : stdout;
+	return compose_words_have(&view->over, id) ? NULL : stdout;
 }
 
 int compose_attach(struct compose *compose)
@@ -111,12 +111,10 @@ static int logs(struct compose *compose)
 	const char *index = compose_option(compose, "--index");
 	int code = index == NULL || parse_number(index, "--index", &view.index) ? compose_find_name(compose)
 	                                                                        : EXIT_USAGE;
-	if (code == EXIT_DONE && compose->project.like_docker)
+	if (code == EXIT_DONE)
 		code = compose_query(compose, PROJECT_REPLACED_TASKS, compose_join(compose, compose->named),
 		                     &view.over);
-	if (code == EXIT_DONE && compose->project.name != NULL && compose->context->form == OUTPUT_TABLE)
-		compose_note(compose, "replicas count from 0, and replaced tasks are included");
-	const struct log_view style = {GIVEN(compose, "--timestamps"), take, &view, compose->project.like_docker, NULL};
+	const struct log_view style = {GIVEN(compose, "--timestamps"), take, &view, true, NULL};
 	return code != EXIT_DONE ? code : print_chosen_logs(compose->context, compose->arguments, compose->name, style);
 }
 COMPOSE_HANDLER(logs)

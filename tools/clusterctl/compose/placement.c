@@ -242,7 +242,7 @@ static int check_limit(struct compose *compose, const struct compose_job *job)
 	return EXIT_DONE;
 }
 
-/* Docker fails at once if a port is taken. Without like_docker, the other replicas wait for more nodes. */
+/* Docker fails at once if a port is taken, while the other replicas of a job would wait for more nodes. */
 static int check_ports(struct compose *compose, const struct compose_job *job)
 {
 	const struct compose_job *bare = &(struct compose_job){.constraints = job->constraints};
@@ -263,7 +263,7 @@ static int check_ports(struct compose *compose, const struct compose_job *job)
 int compose_check_limits(struct compose *compose)
 {
 	int code = EXIT_DONE;
-	bool applies = compose->project.like_docker && compose->input.imports && compose->input.one_off == NULL;
+	bool applies = compose->input.imports && compose->input.one_off == NULL;
 	for (size_t i = 0; i < compose->project.job_count && code == EXIT_DONE; i++) {
 		const struct compose_job *job = &compose->project.jobs[i];
 		if (job->max_per_node > 0)

@@ -71,12 +71,6 @@ int compose_read_seconds(const struct compose *compose, const char *option, msec
 	return EXIT_DONE;
 }
 
-void compose_note(const struct compose *compose, const char *difference)
-{
-	if (!compose->project.has_chosen && !compose->project.like_docker)
-		fprintf(stderr, "note: %s; " COMPOSE_LIKE_DOCKER "\n", difference);
-}
-
 /* A job that has ended meanwhile needs no stop. */
 int compose_stop_job(struct compose *compose, const char *id)
 {

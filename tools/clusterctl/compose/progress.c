@@ -169,8 +169,6 @@ static enum outcome show(struct compose *compose, const char *const *row, struct
 		fprintf(stderr, "See: clusterctl job logs %s\n", row[SERVICE]);
 	else if (outcome == FAILED && is(row, STEP_STATE, "done"))
 		fprintf(stderr, "See: clusterctl compose -p %s logs %s\n", compose->name, row[SERVICE]);
-	if (outcome == FAILED && is(row, HAS_STARTED, "1") && GIVEN(compose, "--detach"))
-		compose_note(compose, "`up --detach` waits until the services are ready");
 	if (outcome == WAITING && explains && is(row, STEP_STATE, "done") && !watched->stops && is(row, TYPE, "batch"))
 		watched->is_left = tell_any_obstacle(compose->context, strtoull(row[ID], NULL, 10), row[SERVICE],
 		                                     &watched->obstacle);

@@ -13,7 +13,6 @@
 #include "queries/volumes.h"
 
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #define STOP_MS 30000             /* for which a stopped task is awaited, to delete its volumes */
@@ -225,21 +224,8 @@ static int describe(struct compose *compose, struct exec_call *ret_call, struct 
 		if (!check_text(arguments->given[i].value, arguments->given[i].flag->name))
 			return EXIT_USAGE;
 	}
-	bool has_input = call.terminal || flag_given(arguments, "--interactive");
-	*ret_call = (struct exec_call){
-		.terminal = call.terminal, .input = has_input ? STDIN_FILENO : -1, .output = STDOUT_FILENO};
+	*ret_call = (struct exec_call){.terminal = call.terminal, .input = STDIN_FILENO, .output = STDOUT_FILENO};
 	return EXIT_DONE;
-}
-
-static void warn_of_input(const struct compose *compose)
-{
-	struct stat status;
-	const char *json = flag_value(compose->arguments, "--json");
-	bool has_input = fstat(STDIN_FILENO, &status) == 0 && (S_ISFIFO(status.st_mode) || S_ISREG(status.st_mode));
-	if ((has_input || isatty(STDIN_FILENO)) && (json == NULL || strcmp(json, "-") != 0))
-		fprintf(stderr,
-		        "warning: the command gets no input; for that, use --interactive, or " COMPOSE_LIKE_DOCKER
-		        "\n");
 }
 
 static int run_once(struct compose *compose)
@@ -251,7 +237,8 @@ static int run_once(struct compose *compose)
 	int code = describe(compose, &run.call, one_off);
 	if (code == EXIT_DONE && (code = compose_read_pull_option(compose)) == EXIT_DONE)
 		code = compose_select(compose, &one_off->service, 1);
-	if (code == EXIT_DONE && (code = compose_judge(compose, false)) == EXIT_DONE)
+	if (code == EXIT_DONE && (code = compose_judge(compose, false)) == EXIT_DONE &&
+	    (code = compose_check_mode(compose)) == EXIT_DONE)
 		compose_complete_env(compose, &one_off->env);
 	compose->selected.count = alone && code == EXIT_DONE ? 1 : compose->selected.count;
 	if (code == EXIT_DONE && (code = compose_learn_renewals(compose)) == EXIT_DONE)
@@ -262,19 +249,15 @@ static int run_once(struct compose *compose)
 		code = compose_stage(compose, NULL);
 	if (code != EXIT_DONE)
 		return code;
-	if (compose->project.like_docker && run.call.terminal && !one_off->detached && !isatty(STDIN_FILENO))
+	if (run.call.terminal && !one_off->detached && !isatty(STDIN_FILENO))
 		return FAIL_WITH(EXIT_FAILED, "standard input is not a terminal; leave out --tty");
-	compose->only_starts = compose->project.like_docker;
-	if (compose->project.like_docker)
-		run.call.input = STDIN_FILENO;
-	if (run.call.input < 0 && !one_off->detached)
-		warn_of_input(compose);
-	if (compose->project.like_docker && !GIVEN(compose, "--rm"))
+	compose->only_starts = true;
+	if (!GIVEN(compose, "--rm"))
 		fprintf(stderr, "note: the task is removed when it ends, as with --rm\n");
 	if (one_off->detached)
 		fprintf(stderr, "note: the input of a detached command is closed, so a shell exits at once\n");
 	compose->selected = (struct compose_words){compose->selected.all + 1, compose->selected.count - 1, 0};
-	if ((code = compose_apply(compose, true)) == EXIT_DONE)
+	if ((code = compose_record_mode(compose)) == EXIT_DONE && (code = compose_apply(compose, true)) == EXIT_DONE)
 		code = compose_name_readers(compose);
 	return code == EXIT_DONE ? start(&run, one_off) : code;
 }

@@ -12,7 +12,6 @@
 #include "catalog/tables/jobs/projects.h"
 #include "client/client.h"
 #include "queries/cluster.h"
-#include "records/version.h"
 
 #define SEND_AGAIN (-1) /* in place of an exit code */
 
@@ -353,52 +352,44 @@ int compose_apply(struct compose *compose, bool waits)
 }
 
 /* The jobs' text needs the key's version before the key is written, so the client chooses one that no key has yet. */
-static int add_renewal(struct compose *compose, const char *key)
+static int add_renewal(struct compose *compose, const char *job)
 {
 	struct slice row;
 	int code = ask_row(compose->context, SQL(META_VALUE, "applied_index"), &row);
 	const char *version = compose_format(&compose->arena, "%lld", cell_number(row, 0) + 1);
-	parts_append(compose->context, PART_RENEWAL, PART_NOW, key, slice_of(version));
-	compose_add_pair(compose, &compose->input.renewals, key + strlen(RENEWAL_KEY), version);
+	parts_append(compose->context, PART_RENEWAL, PART_NOW, compose_key(compose, RENEWAL_KEY, job),
+	             slice_of(version));
+	compose_add_pair(compose, &compose->input.renewals, job, version);
 	return code;
 }
 
-int compose_renew(struct compose *compose, struct compose_words services, bool only_notes)
+int compose_renew(struct compose *compose, struct compose_words services, bool forces)
 {
+	struct compose_words *kept = &compose->kept_anonymous;
 	struct compose_words cells;
-	int code = compose_query(compose, PROJECT_RENEWAL_KEYS, compose_join(compose, services), &cells);
-	if (only_notes && cells.count > 0)
-		compose_note(compose, "the next `up` uses the same anonymous volumes");
-	for (size_t i = 0; i < cells.count && !only_notes && code == EXIT_DONE; i += 2) {
-		fprintf(stderr, "%s: gets new anonymous volumes; `clusterctl volume list` has the old ones\n",
-		        cells.all[i + 1]);
-		code = compose->context->parts != NULL ? add_renewal(compose, cells.all[i])
-		                                       : parts_write_key(compose->context, cells.all[i], "");
+	int code = compose_query(compose, PROJECT_ANONYMOUS_VOLUMES, compose_join(compose, services), &cells);
+	for (size_t i = 0; i < cells.count && code == EXIT_DONE; i += 2) {
+		const char *service = cells.all[i + 1];
+		if (!forces && compose_words_have(kept, service)) {
+			fprintf(stderr, "%s: keeps its anonymous volumes, as it did before; only `up -V` renews them\n",
+			        service);
+			continue;
+		}
+		for (size_t k = kept->count; k-- > 0;) {
+			if (strcmp(kept->all[k], service) == 0) {
+				kept->all[k] = kept->all[--kept->count];
+				compose->records_mode = true;
+			}
+		}
+		fprintf(stderr, "%s: gets new anonymous volumes; `clusterctl volume list` has the old ones\n", service);
+		code = add_renewal(compose, cells.all[i]);
 	}
-	return code == EXIT_DONE && compose->context->parts == NULL ? compose_learn_renewals(compose) : code;
+	return code;
 }
 
 int compose_learn_renewals(struct compose *compose)
 {
 	return compose_query(compose, PROJECT_RENEWALS, RENEWAL_KEY, &compose->input.renewals);
-}
-
-/* Stores the project's option, or without it tells of the tags that have moved. */
-static int apply_option(struct compose *compose)
-{
-	char *key = compose_format(&compose->arena, LIKE_DOCKER_KEY "%s", compose->name);
-	struct compose_words rows = {0};
-	for (size_t i = 0; i < compose->pins.count && rows.count == 0 && !compose->has_pull_policy; i += 2)
-		compose_query(compose, PROJECT_TAG_HAS_MOVED,
-		              compose_format(&compose->arena, IMAGE_PIN_PREFIX "%s %s", compose->pins.all[i],
-		                             compose->pins.all[i + 1]),
-		              &rows);
-	if (rows.count > 0)
-		compose_note(compose, "an image's tag has moved, which `up` follows by default");
-	int code = compose_cells(compose, SQL(KEY_EXISTS, key), &rows);
-	if (code != EXIT_DONE || compose->project.like_docker == (rows.count > 0))
-		return code;
-	return parts_write_key(compose->context, key, rows.count > 0 ? NULL : "");
 }
 
 /* Takes SERVICE=COUNT, and returns the service. */
@@ -421,19 +412,17 @@ static int start_services(struct compose *compose)
 	                GIVEN(compose, "--exit-code-from") || GIVEN(compose, "--attach-dependencies");
 	if (attaches && detaches)
 		return FAIL_WITH(EXIT_USAGE, "an `up` that watches its services cannot have --detach or --wait");
-	if (compose->selected.count > 0)
-		parts_begin(compose->context);
-	int code = apply_option(compose);
-	if (code == EXIT_DONE && GIVEN(compose, "--renew-anon-volumes"))
-		code = compose_renew(compose, named_or_all(compose), false);
+	parts_begin(compose->context);
+	int code = GIVEN(compose, "--renew-anon-volumes") ? compose_renew(compose, named_or_all(compose), true)
+	                                                  : EXIT_DONE;
+	if (code == EXIT_DONE)
+		code = compose_record_mode(compose);
 	if (code == EXIT_DONE && compose->dry_run)
 		return compose_apply(compose, false);
-	compose->only_starts = attaches || (compose->project.like_docker && !waits);
-	if (code != EXIT_DONE || (compose->only_starts && !detaches))
-		return code != EXIT_DONE ? code : compose_attach(compose);
-	if (!detaches)
-		compose_note(compose, "`up` acts as with --wait, and prints no logs");
-	return compose_apply(compose, !returns);
+	if (code != EXIT_DONE)
+		return code;
+	compose->only_starts = !waits;
+	return detaches ? compose_apply(compose, !returns) : compose_attach(compose);
 }
 
 static int up(struct compose *compose)
@@ -458,6 +447,8 @@ static int up(struct compose *compose)
 	}
 	if (code == EXIT_DONE)
 		code = compose_read_revision(compose); /* before anything else is read from the cluster */
+	if (code == EXIT_DONE)
+		code = compose_check_mode(compose);
 	if (code == EXIT_DONE && (code = compose_learn_renewals(compose)) == EXIT_DONE)
 		code = compose_stage(compose, NULL);
 	if (code == EXIT_DONE)

@@ -1,6 +1,6 @@
 #!/bin/bash
-# The project option like_docker, the commands that scripts for Docker use, and the refusal of the others.
-#   compose_like_docker.sh CLUSTERD CLUSTERCTL
+# The commands that scripts for Docker use, and the refusal of the others.
+#   compose_scripts.sh CLUSTERD CLUSTERCTL
 # shellcheck disable=SC2016,SC2034,SC2154 # commands for the tasks; variables of the sourced file
 CLUSTERD=$1 CLUSTERCTL=$2
 # shellcheck source=/dev/null
@@ -12,7 +12,7 @@ push box.tar library/box:latest
 mkdir -p app/conf && cd app || exit 1
 echo one | tee conf/{a,b} >/dev/null
 service() { echo "\"$1\": {\"image\": \"box\", \"init\": true, \"command\": [\"sh\", \"-c\", \"$2\"]${3:+, $3}}"; }
-project() (IFS=, && echo "{\"name\": \"app\", \"x-clusterd\": {\"like_docker\": true}, \"services\": {$*}}" >app.json)
+project() (IFS=, && echo "{\"name\": \"app\", \"services\": {$*}}" >app.json)
 compose() { "$CLUSTERCTL" --timeout $((60 * slowness))s compose --json app.json "$@"; }
 must() { compose "$@" >"$work/out" 2>&1 </dev/null || fail "$* has failed: $(cat "$work/out")"; }
 said() { compose "$@" 2>&1 </dev/null; echo "[$?]"; }

@@ -1,1 +1,0 @@
-clusterd_cluster_test(compose_like_docker 300)

@@ -1,0 +1,1 @@
+clusterd_cluster_test(compose_scripts 300)
