@@ -33,6 +33,7 @@ add_path_test(laboratories Laboratories tutorials/pipeline)
 set_tests_properties(docs/tutorials/function PROPERTIES ENVIRONMENT "RUN_DOCS_SECONDS=300;RUN_DOCS_PATH=Applications" TIMEOUT 330)
 add_test(NAME docs/runner COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test_run_docs.sh)
 add_test(NAME docs/pages_listed COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_index.sh ${CMAKE_SOURCE_DIR})
+add_test(NAME docs/changelog_form COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/changelog_form.py)
 add_test(NAME docs/messages COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_messages.sh
   ${CMAKE_SOURCE_DIR}/docs/operations/troubleshooting.md ${CMAKE_SOURCE_DIR}/src ${CMAKE_SOURCE_DIR}/tools/clusterctl)
 add_test(NAME docs/messages_checker COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test_check_messages.sh)
