@@ -6,7 +6,6 @@
 
 #include "queries/health.h"
 #include "queries/people.h"
-#include "sandbox/words.h"
 
 #include <unistd.h>
 
@@ -32,7 +31,11 @@ bool check_job_filters(const struct arguments *arguments)
 
 const char *with_listed_jobs(struct context *context, const char *sql)
 {
-	return text_format(&context->arena, "%s%s%s", WITH_LISTED_JOBS, SHOWN_JOBS, sql);
+	struct buffer text = BUFFER_EMPTY;
+	buffer_format(&text, "%s%s%s", WITH_LISTED_JOBS, SHOWN_JOBS, sql);
+	const char *whole = arena_string(&context->arena, buffer_slice(&text));
+	buffer_finish(&text);
+	return whole;
 }
 
 /* A table without the health does not show a pause, and neither does the health of a job that also has a problem. Scripts

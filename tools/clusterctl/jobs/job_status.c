@@ -8,7 +8,6 @@
 
 #include "queries/people.h"
 #include "queries/personal_tasks.h"
-#include "sandbox/words.h"
 
 #include <string.h>
 
@@ -93,13 +92,14 @@ static int print_job_record(struct context *context, const struct job_ref *job, 
 	const char *sql = is_table ? JOB_RECORD("NULL", "") : JOB_RECORD("NULL", ", " VERDICT_OF_LISTED_JOB);
 	if (sees_all)
 		sql = is_table ? JOB_RECORD(EXIT_OF_JOB, "") : JOB_RECORD(EXIT_OF_JOB, ", " VERDICT_OF_LISTED_JOB);
-	sql = with_listed_jobs(context, sql);
-	if (with_program)
-		sql = text_format(&context->arena,
-		                  "SELECT r.*, p.program, p.arguments, p.parameters, p.workers FROM (%s) AS r"
-		                  " JOIN job_program AS p ON p.job = r.id",
-		                  sql);
-	return print_record(context, "job", job->text, sql);
+	struct buffer text = BUFFER_EMPTY;
+	buffer_format(&text, "%s%s%s",
+	              with_program ? "SELECT r.*, p.program, p.arguments, p.parameters, p.workers FROM (" : "",
+	              with_listed_jobs(context, sql),
+	              with_program ? ") AS r JOIN job_program AS p ON p.job = r.id" : "");
+	int code = print_record(context, "job", job->text, buffer_string(&text));
+	buffer_finish(&text);
+	return code;
 }
 
 int run_job_status(struct context *context, const struct arguments *arguments)
