@@ -170,8 +170,9 @@ int step_plan(struct step *step)
 	                                                            : NULL;
 	/* Only the first task has the terminal, and it runs on this node. Slurm gives the others no streams. */
 	bool has_terminal = slurm_option(step->arguments, "pty") != NULL;
+	const char *this_node[] = {getenv("CLUSTERD_NODE"), nullptr};
 	if (failure == NULL && has_terminal && step->resources.nodes == 1)
-		allowed = (struct slurm_list){(const char *[]){getenv("CLUSTERD_NODE"), NULL}, 1};
+		allowed = (struct slurm_list){this_node, 1};
 	if (failure != NULL || take_resources(step, &room, allowed) != 0)
 		return failure != NULL ? refuse(failure) : EXIT_FAILED;
 	if (step->parts->job_node == runner_position() && (step->part_count == 1 || has_terminal))
