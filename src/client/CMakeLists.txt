@@ -27,7 +27,7 @@ foreach(part clusterd_wire clusterd_net clusterd_os clusterd_proto clusterd_reco
 endforeach()
 set(static ${CMAKE_CURRENT_BINARY_DIR}/libclusterd.a)
 add_custom_command(OUTPUT ${static}
-  COMMAND ${CLUSTERD_MERGE_OBJECTS} -o all.o $<TARGET_OBJECTS:clusterd_client> ${archives}
+  COMMAND ${CLUSTERD_MERGE_OBJECTS} -o all.o "$<FILTER:$<TARGET_OBJECTS:clusterd_client>,INCLUDE,[.]o$>" ${archives}
   COMMAND ${CMAKE_OBJCOPY} --wildcard "--keep-global-symbol=clusterd_[a-z]*" "--remove-section=.gnu.lto_*"
     "--remove-section=.gnu.debuglto_*" all.o clusterd.o
   COMMAND ${CMAKE_COMMAND} -E rm -f ${static}

@@ -8,7 +8,8 @@ add_test(NAME layers/readers COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_readers.s
 add_test(NAME layers/options
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_options.py $<TARGET_FILE:clusterctl> ${CMAKE_SOURCE_DIR})
 add_test(NAME layers/node_order
-  COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_node_order.sh ${CMAKE_NM} $<TARGET_OBJECTS:clusterd_node> COMMAND_EXPAND_LISTS)
+  COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_node_order.sh ${CMAKE_NM} "$<FILTER:$<TARGET_OBJECTS:clusterd_node>,INCLUDE,[.]o$>"
+  COMMAND_EXPAND_LISTS)
 add_test(NAME layers/node_order_detects
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test_node_order.sh ${CMAKE_C_COMPILER} ${CMAKE_NM})
 
