@@ -14,8 +14,7 @@
 #define SCRIPT_COPY_PATH_SIZE 64
 
 /* A script of `sbatch` begins with an additional #! line, which has a program and this argument. That program runs the
- * rest of the script, so the copy omits the line. It then gets the second argument instead, which a runner of release 0.10
- * refuses, because that would remove the script's own first line. */
+ * rest of the script, so the copy omits the line. The program then gets the second argument instead. */
 #define SCRIPT_RUNNER_ARGUMENT "--slurm-job"
 #define SCRIPT_COPY_ARGUMENT "--slurm-script"
 /* Removes such a line from the script, and returns its program. Returns an empty text if there is none. */

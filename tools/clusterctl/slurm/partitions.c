@@ -2,7 +2,6 @@
 #include "partitions.h"
 
 #include "queries/personal_listing.h"
-#include "records/version.h"
 
 #include <string.h>
 
@@ -48,10 +47,9 @@ static void derive_from_tags(const struct slurm_node *nodes, struct slurm_partit
 int slurm_partitions_load(struct context *context, const struct slurm_node *nodes,
                           struct slurm_partitions *ret_partitions)
 {
-	struct slice rows = SLICE("[]");
-	int has_table = slurm_cluster_has(context, FEATURE_POLICY);
+	struct slice rows;
 	*ret_partitions = (struct slurm_partitions){0};
-	if (has_table < 0 || (has_table && ask_json(context, SQL(DECLARED_PARTITIONS), &rows) != 0))
+	if (ask_json(context, SQL(DECLARED_PARTITIONS), &rows) != 0)
 		return EXIT_FAILED;
 	JSON_EACH (row, rows) {
 		struct partition partition = unlimited(cell_text(context, row, 0), cell_text(context, row, 1));

@@ -9,7 +9,6 @@
 #include "apps/job_text.h"
 #include "os/clock.h"
 #include "records/bytes.h"
-#include "records/version.h"
 #include "workflow/jobs/job_outcomes.h"
 #include "workflow/jobs/personal_settings.h"
 
@@ -176,23 +175,6 @@ static int write_begin(struct slurm_request *request, const char *text)
 	}
 	if (time > (now = wall_ms()))
 		job_text_set(request->settings, "delay", "%" PRId64 "s", (time - now + 999) / 1000);
-	return 0;
-}
-
-/* An ordinary job must still be accepted during an upgrade, before the cluster knows these settings. */
-static int write_newer_settings(struct context *context, struct slurm_request *request)
-{
-	int is_new = slurm_cluster_has(context, FEATURE_PERSONAL_GROUPS);
-	if (is_new < 0)
-		return EXIT_FAILED;
-	request->has_task_ids = is_new && request->indexes.tasks != 0;
-	if (request->has_task_ids)
-		job_text_set(request->settings, "task_ids", "true");
-	if (is_new)
-		job_text_set(request->settings, "stop_children", "false");
-	if (!is_new && (request->resources.nodes > 1 || request->arguments->command == SALLOC))
-		return slurm_error("salloc and jobs on several nodes need the upgrade of all servers to "
-		                   "release " CLUSTERD_VERSION);
 	return 0;
 }
 
@@ -396,9 +378,7 @@ static int name_files(const struct slurm_request *request, Clusterd__Wire__Perso
 	const char *output = slurm_option(arguments, "output"), *errors = slurm_option(arguments, "error");
 	const char *mode = slurm_option(arguments, "open-mode");
 	bool is_array = slurm_option(arguments, "array") != NULL;
-	const struct file_fields fields = {.job = request->has_task_ids ? "%J"
-	                                          : is_array            ? "%j_%t"
-	                                                                : "%j",
+	const struct file_fields fields = {.job = is_array ? "%J" : "%j",
 	                                   .array_job = "%j",
 	                                   .array_task = is_array ? "%t" : NO_ARRAY_TASK,
 	                                   .step = "batch",
@@ -484,7 +464,9 @@ int slurm_request_submit(struct context *context, struct slurm_request *request,
 	code = code != 0 || begin == NULL ? code : write_begin(request, begin);
 	code = code != 0 ? code : slurm_request_place(context, request);
 	code = code != 0 || warning == NULL ? code : describe_warning(request, warning);
-	code = code != 0 ? code : write_newer_settings(context, request);
+	if (array != nullptr)
+		job_text_set(request->settings, "task_ids", "true");
+	job_text_set(request->settings, "stop_children", "false");
 	code = code != 0 ? code : write_dependencies(context, request, slurm_option(arguments, "dependency"));
 	if (code == 0 && slurm_option(arguments, "nodes") != NULL &&
 	    request->resources.nodes < strtoull(slurm_option(arguments, "nodes"), NULL, 10))

@@ -34,7 +34,6 @@ struct slurm_request {
 	bool is_in_policy;           /* The administrator has declared that partition. */
 	msec time_limit;             /* This is 0 if no option gives it, and NO_TIME_LIMIT for --time=0. */
 	struct job_indexes indexes;  /* These are those of an array. */
-	bool has_task_ids;           /* Each task of the array gets a number for SLURM_JOB_ID. */
 	struct slurm_list variables; /* These describe the job, as NAME=VALUE. */
 	struct job_text *settings;
 };

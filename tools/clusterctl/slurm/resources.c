@@ -1,6 +1,7 @@
 /* Computes the CPUs, memory, GPUs and time that options ask for, both for a job and for a step. See request.h. */
 #include "request.h"
 
+#include <stdckdint.h>
 #include <string.h>
 
 #define COUNT_MAX 1000000
@@ -163,7 +164,7 @@ static int read_memory(const struct slurm_arguments *arguments, struct slurm_res
 			if (slurm_option_source(arguments, names[i]) != source)
 				continue;
 			if (!slurm_read_megabytes(slurm_option(arguments, names[i]), &size) ||
-			    __builtin_mul_overflow(size, factors[i], &resources->megabytes))
+			    ckd_mul(&resources->megabytes, size, factors[i]))
 				return refuse_value(names[i]);
 			if (found++ > 0)
 				return slurm_error("--mem, --mem-per-cpu, and --mem-per-gpu are mutually exclusive.");

@@ -212,22 +212,6 @@ static bool take_login_variables(bool replaces_path)
 	return size > 0;
 }
 
-/* During an upgrade, a node of release 0.10 leaves the runner's line in a copy that belongs to the job's owner. */
-static bool remove_first_line(const char *path)
-{
-	char *text = arena_alloc(&slurm_arena, PERSONAL_INPUT_MAX + 1);
-	int file = open(path, O_RDONLY | O_CLOEXEC);
-	ssize_t size = file >= 0 ? file_read_all(file, text, PERSONAL_INPUT_MAX) : -1;
-	struct slice script = {text, (size_t)size};
-	if (file >= 0)
-		close(file);
-	if (size < 0 || script_take_runner(&script).size == 0)
-		return size >= 0;
-	file = chmod(path, 0700) == 0 ? open(path, O_WRONLY | O_TRUNC | O_CLOEXEC) : -1;
-	bool is_done = file >= 0 && file_write_all(file, script) == 0;
-	return file >= 0 && close(file) == 0 && is_done;
-}
-
 static int run_script(char **argv)
 {
 	const char *input = runner_file_name(runner_variable(VARIABLE_INPUT, "/dev/null"), "batch", "0");
@@ -237,7 +221,7 @@ static int run_script(char **argv)
 	int file = open(input, O_RDONLY | O_CLOEXEC);
 	if (file < 0 || dup2(file, STDIN_FILENO) < 0)
 		return slurm_error("cannot open the input file %s: %s", input, strerror(errno));
-	char *const *command = remove_first_line(argv[0]) ? script_copy_command(argv, &slurm_arena) : NULL;
+	char *const *command = script_copy_command(argv, &slurm_arena);
 	if (command == NULL)
 		return slurm_error("cannot read the copy of the script: %s", strerror(errno));
 	runner_set("SLURM_TASK_PID", DECIMAL(getpid()));

@@ -130,9 +130,3 @@ struct slice slurm_pack_list(char *const *entries)
 	buffer_finish(&list);
 	return packed;
 }
-
-int slurm_cluster_has(struct context *context, int feature)
-{
-	struct caller caller;
-	return find_caller(context, &caller) != 0 ? -1 : cell_number(context->caller, 0) >= feature;
-}

@@ -40,8 +40,6 @@ int slurm_report(const struct context *context);
 const char *slurm_program(void); /* This is the absolute path of `clusterctl`. */
 /* Returns the Unix user who owns the caller's jobs, or NULL after printing an error. */
 const char *slurm_caller(struct context *context);
-/* Returns 1 if all servers have that feature of records/version.h, and otherwise 0. Returns -1 after printing an error. */
-int slurm_cluster_has(struct context *context, int feature);
 /* commands_slurm.c: prepares a context for requests, and returns an exit code. It must be disconnected even after a failure. */
 int slurm_connect(struct context *ret_context);
 void slurm_disconnect(struct context *context);

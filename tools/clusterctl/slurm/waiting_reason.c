@@ -5,7 +5,6 @@
 #include "os/clock.h"
 #include "queries/personal_listing.h"
 #include "records/policy.h"
-#include "records/version.h"
 #include "workflow/jobs/personal_settings.h"
 
 #include <stdlib.h>
@@ -14,12 +13,10 @@ struct person {
 	struct quota limits, used;
 };
 
-/* A cluster without the feature has no rows. */
 static struct slice ask_policy(struct context *context, Clusterd__Wire__Request *request)
 {
-	struct slice rows = SLICE("[]");
-	int has_policy = slurm_cluster_has(context, FEATURE_POLICY);
-	if (has_policy < 0 || (has_policy && ask_json(context, request, &rows) != 0))
+	struct slice rows;
+	if (ask_json(context, request, &rows) != 0)
 		exit(EXIT_FAILED);
 	return rows;
 }
