@@ -83,8 +83,9 @@ if(NOT CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
   # Servers of different architectures must compute the same results.
   target_compile_options(clusterd_flags INTERFACE -fsigned-char -ffp-contract=off)
 endif()
-if(CMAKE_C_COMPILER_ID STREQUAL "GNU")
-  # This compiles a tenth faster. A warning within a macro then names only the line that uses the macro.
+if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND NOT CMAKE_DISABLE_PRECOMPILE_HEADERS)
+  # This compiles a tenth faster. A warning within a macro then names only the line that uses the macro. Clang's tools know
+  # neither this option nor GCC's precompiled headers, so one variable turns both off.
   target_compile_options(clusterd_flags INTERFACE -ftrack-macro-expansion=0)
 endif()
 if(CLUSTERD_SANITIZE)
