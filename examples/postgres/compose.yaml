@@ -1,4 +1,4 @@
-# PostgreSQL on three nodes. A project includes this file, and connects to `db`. docs/guides/availability.md explains it.
+# PostgreSQL on three nodes. A project includes this file, and connects to `db`. README.md explains it.
 services:
   db:
     build: .

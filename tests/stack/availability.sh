@@ -1,5 +1,5 @@
 #!/bin/bash
-# Tests what docs/guides/availability.md promises, with examples/stack on three machines.
+# Tests what docs/guides/availability.md and examples/postgres/README.md promise, with examples/stack on three machines.
 #   availability.sh CLUSTERD CLUSTERCTL IMAGES [PART...], where IMAGES has the result of build_debian.sh
 # The parts are the functions part_NAME below; the default is all. FAULTS (20) and SEED choose the random faults, and
 # KINDS those of the part `each`. LOAD_SECONDS (600) is the length of the part `load`. A failure leaves logs in $KEEP_LOGS.
@@ -9,7 +9,7 @@ CLUSTERD=$1 CLUSTERCTL=$2 images=$(realpath "$3")
 export CLUSTERD_ELECTION_TIMEOUT=250ms # The default, as in the guide. A longer one delays the start of `lost_after`.
 parts=("${@:4}")
 [ $# -gt 3 ] || parts=(update drain daemon each faults load power disk repairs settings pending restore partial starts outdated timeline diverged replay snapshot)
-guide=$(realpath "$(dirname "$0")/../../docs/guides/availability.md")
+guide=$(realpath "$(dirname "$0")/../../examples/postgres/README.md")
 # shellcheck source=/dev/null
 . "$(dirname "$0")/shop_lib.sh"
 # shellcheck source=/dev/null

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Follows docs/guides/availability.md to move a database into examples/postgres and to change its software.
+# Follows examples/postgres/README.md to move a database into that recipe and to change its software.
 #   database_changes.sh CLUSTERD CLUSTERCTL IMAGES [PART...]
 # IMAGES has the result of build_debian.sh, that of build_variant.sh in pgvector/, and PostgreSQL 18 in 18/.
 # shellcheck disable=SC2015,SC2016,SC2034,SC2120,SC2154,SC2317 # any step may fail; code for other shells; variables of the sourced files; functions called by name
@@ -22,7 +22,7 @@ must() { "$@" >"$work/must" 2>&1 || fail "$* has failed: $(tail -n 30 "$work/mus
 up() { must compose up --build --wait --builder podman "$@"; }
 query() { compose exec db psql -qtA -d "${2:-postgres}" -c "$1" 2>&1; }
 follow_guide() { # NAME of a block
-	sed -n "/<!-- recipe: $1 -->/,/^\`\`\`\$/p" "$source_tree/docs/guides/availability.md" | sed '1,3d; $d; s/compose up/& --builder podman/' >"$work/recipe"
+	sed -n "/<!-- recipe: $1 -->/,/^\`\`\`\$/p" "$source_tree/examples/postgres/README.md" | sed '1,3d; $d; s/compose up/& --builder podman/' >"$work/recipe"
 	[ -s "$work/recipe" ] || fail "the guide has no recipe $1"
 	must bash -e "$work/recipe" </dev/null
 }
