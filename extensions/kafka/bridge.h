@@ -1,4 +1,4 @@
-/* The parts of the Kafka bridge. docs/guides/kafka.md describes its topics, messages and guarantees.
+/* The parts of the Kafka bridge. docs/reference/kafka.md describes its topics, messages and guarantees.
  *
  * Callbacks only record what happened and call bridge_wake. Each part then advances in its _run function, which never
  * blocks and leaves what it cannot do yet for a later turn. */

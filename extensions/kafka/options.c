@@ -82,7 +82,7 @@ static int check_keys(const struct clusterd_extension *extension, struct cluster
 			k++;
 		if (k == COUNT(known))
 			return clusterd_error_set(error, CLUSTERD_ERR_INVALID,
-			                          "unknown option %s; see docs/guides/kafka.md", key);
+			                          "unknown option %s; see docs/reference/kafka.md", key);
 	}
 	return 0;
 }

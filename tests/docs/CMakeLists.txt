@@ -19,7 +19,7 @@ foreach(guide applications code live-output values)
   set_tests_properties(docs/deployed/${guide} PROPERTIES ENVIRONMENT RUN_DOCS_DEPLOY=KEY)
 endforeach()
 # Programs of this document are compiled: with the library as it is built here.
-set_tests_properties(docs/guides/library docs/guides/extensions PROPERTIES ENVIRONMENT
+set_tests_properties(docs/guides/http docs/guides/extensions PROPERTIES ENVIRONMENT
   "PKG_CONFIG_PATH=${CMAKE_BINARY_DIR}/src/client;LD_LIBRARY_PATH=${CMAKE_BINARY_DIR}/src/client")
 # A reader can follow each path of the index, page after page, on one state.
 function(add_path_test name heading first_page)

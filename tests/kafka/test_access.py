@@ -10,7 +10,7 @@ import pytest
 from brokers import PASSWORD
 from confluent_kafka.admin import AclBinding
 
-GUIDE = (Path(__file__).parents[2] / "docs/guides/kafka.md").read_text()
+GUIDE = (Path(__file__).parents[2] / "docs/reference/kafka.md").read_text()
 
 
 def load(bridge, mechanism="PLAIN", password=PASSWORD, **more):

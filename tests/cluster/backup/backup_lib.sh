@@ -54,5 +54,5 @@ backup_process() { # the id of the one that belongs to this test, without its ch
 recipe() { # NAME: the block of the manual that follows this mark
 	awk -v mark="<!-- recipe: $1 -->" '$0 == mark { found = 1 } found && /^```/ { if (inside++) exit; next } inside' \
 		"$here/../../../docs/operations/backup.md" "$here/../../../docs/reference/backups.md" \
-		"$here/../../../docs/guides/store.md"
+		"$here/../../../docs/reference/store.md"
 }
