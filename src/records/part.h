@@ -5,6 +5,7 @@
 #define CLUSTERD_RECORDS_PART_H
 
 #define RENEWAL_KEY "clusterd/anonymous/" /* and a job; its anonymous volumes are named after the key's version */
+#define COMPOSE_MODE_KEY "clusterd/compose-mode/" /* The name of a project follows. It lasts as its definitions do. */
 
 enum part_kind {
 	PART_PUT_KEY,

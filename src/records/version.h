@@ -221,6 +221,9 @@ enum {
 	FEATURE_SINGLE_STARTS = 12, /* A personal task, and a lost one without retries, does not start twice. */
 	FEATURE_START_RULES = 12,   /* A declaration can have flow control, a failure handler and events. */
 	FEATURE_ROUTE_OPTIONS = 12, /* A route can have `auth`, limits and headers, and can strip its path. */
+
+	/* Release 0.12 */
+	FEATURE_COMPOSE_MODE = 13, /* A project's COMPOSE_MODE_KEY does not keep its namespace from being deleted. */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

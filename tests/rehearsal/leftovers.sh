@@ -27,7 +27,7 @@ count_rows() {
 		AND instr(' ${lasting_tables[*]} ', ' ' || name || ' ') = 0")
 	values "$tables UNION ALL SELECT 'node ' || name FROM node WHERE state <> 'left'
 		UNION ALL SELECT 'secret ' || name FROM secret WHERE name NOT GLOB 'ingress:*'
-		UNION ALL SELECT 'key ' || key FROM kv WHERE key NOT GLOB 'clusterd/builds/*' AND key NOT GLOB 'clusterd/compose/*'
+		UNION ALL SELECT 'key ' || key FROM kv WHERE key NOT GLOB 'clusterd/builds/*' AND key NOT GLOB 'clusterd/compose-mode/*'
 		UNION ALL SELECT 'address of allocation ' || owner FROM network_address WHERE kind = 'task'"
 }
 # A record lasts as long as its file is needed, and then until the time that it names.

@@ -26,19 +26,30 @@ int catalog_namespace_delete(struct catalog *catalog, struct slice name)
 	return STATEMENT_RUN(catalog, STATEMENT_NAMESPACE_DELETE, sql_name(name));
 }
 
-static int note_key(void *what, const struct catalog_key *key)
+struct key_search {
+	size_t prefix_size;
+	struct slice ignored;
+	struct buffer *what;
+};
+
+static int note_key(void *context, const struct catalog_key *key)
 {
-	(void)key;
-	buffer_append_string(what, "keys");
+	const struct key_search *search = context;
+	struct slice start = {key->key.data + search->prefix_size, search->ignored.size};
+	if (start.size != 0 && key->key.size >= search->prefix_size + start.size && slice_equal(start, search->ignored))
+		return 0;
+	buffer_append_string(search->what, "keys");
 	return 1;
 }
 
 /* The newest keys are not in their table yet. */
-static int find(struct catalog *catalog, enum statement_id statement, struct slice name, struct buffer *what)
+static int find(struct catalog *catalog, enum statement_id statement, struct slice name, struct slice ignored_keys,
+                struct buffer *what)
 {
 	char prefix[NAME_PREFIX_SIZE];
 	snprintf(prefix, sizeof prefix, "%.*s~", SLICE_ARGS(name));
-	int code = catalog_keys(catalog, slice_of(prefix), SLICE(""), note_key, what);
+	struct key_search search = {strlen(prefix), ignored_keys, what};
+	int code = catalog_keys(catalog, slice_of(prefix), SLICE(""), note_key, &search);
 	if (code >= 0 && what->size == 0)
 		code = STATEMENT_TEXT(catalog, statement, what, sql_name(name));
 	return code < 0 ? code : 0;
@@ -46,12 +57,13 @@ static int find(struct catalog *catalog, enum statement_id statement, struct sli
 
 int catalog_namespace_find_clash(struct catalog *catalog, struct slice name, struct buffer *what)
 {
-	return find(catalog, STATEMENT_NAMESPACE_CLASH, name, what);
+	return find(catalog, STATEMENT_NAMESPACE_CLASH, name, SLICE(""), what);
 }
 
-int catalog_namespace_find_content(struct catalog *catalog, struct slice name, struct buffer *what)
+int catalog_namespace_find_content(struct catalog *catalog, struct slice name, struct slice ignored_keys,
+                                   struct buffer *what)
 {
-	return find(catalog, STATEMENT_NAMESPACE_CONTENT, name, what);
+	return find(catalog, STATEMENT_NAMESPACE_CONTENT, name, ignored_keys, what);
 }
 
 int catalog_text_is_in(struct catalog *catalog, struct slice prefix, struct slice text)

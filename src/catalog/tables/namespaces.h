@@ -63,7 +63,9 @@ int catalog_namespace_delete(struct catalog *catalog, struct slice name);
 /* These append a word such as "keys", or nothing. The first finds ordinary texts that have the prefix of a namespace
  * that is to be created. The second finds what keeps one from being empty. */
 int catalog_namespace_find_clash(struct catalog *catalog, struct slice name, struct buffer *what);
-int catalog_namespace_find_content(struct catalog *catalog, struct slice name, struct buffer *what);
+/* Unless `ignored_keys` is empty, the keys that begin with it within the namespace do not count. */
+int catalog_namespace_find_content(struct catalog *catalog, struct slice name, struct slice ignored_keys,
+                                   struct buffer *what);
 
 /* Returns 1 if a stored key, queue, topic or owner of a lease is in the namespace with this prefix, and otherwise 0. */
 int catalog_text_is_in(struct catalog *catalog, struct slice prefix, struct slice text);

@@ -50,6 +50,10 @@ before=$(tasks)
 has "staging is removed with its volume" "$(compose staging shop down --volumes)" "volume all-jobs orders: deleted"
 same "production keeps its tasks" "$(tasks)" "$before"
 until_true "and its data" reads default "password of default"
+has "staging keeps the key of its project" "$(of a --namespace staging kv list)" clusterd/compose-mode/shop
+has "that key does not prevent its deletion" "$(of a namespace delete staging 2>&1)" "still has secrets"
+of a --namespace staging kv put own 1 >/dev/null
+has "any other key does" "$(of a namespace delete staging 2>&1)" "still has keys"
 
 write copy
 has "another project cannot declare its volume" "$(compose default copy up)" "the volume orders belongs to the project shop"

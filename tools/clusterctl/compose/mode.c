@@ -3,7 +3,7 @@
  * Those releases built every image and followed every tag at each `up`. A script that relies on that would now succeed
  * with old code, so the commands that deploy refuse such a project until its user has confirmed the change.
  *
- * The key MODE_KEY marks a project that needs no confirmation. Its value lists the services whose anonymous volumes are
+ * COMPOSE_MODE_KEY marks a project that needs no confirmation. Its value lists the services whose anonymous volumes are
  * older than the confirmation, and which `down` therefore does not renew. The clusterctl of 0.11 does not know this key.
  * It would delete OPTION_KEY for a file without the option, and would renew those volumes for a project that has it. */
 #include "compose.h"
@@ -11,8 +11,8 @@
 #include "parts.h"
 
 #include "records/namespace.h"
+#include "records/part.h"
 
-#define MODE_KEY "clusterd/compose/"       /* The name of the project follows. */
 #define OPTION_KEY "clusterd/like_docker/" /* Release 0.11 and earlier wrote it for a project with the option. */
 
 /* The columns of PROJECT_MODE and of PROJECT_EARLIER_SERVICES. */
@@ -31,7 +31,7 @@ char *compose_key(struct compose *compose, const char *directory, const char *na
 static int read_mode(struct compose *compose, struct slice *ret_row)
 {
 	return try_row(compose->context,
-	               SQL(PROJECT_MODE, compose->name, compose_key(compose, MODE_KEY, compose->name),
+	               SQL(PROJECT_MODE, compose->name, compose_key(compose, COMPOSE_MODE_KEY, compose->name),
 	                   compose_key(compose, OPTION_KEY, compose->name)),
 	               ret_row);
 }
@@ -144,6 +144,6 @@ int compose_record_mode(struct compose *compose)
 {
 	if (!compose->records_mode)
 		return EXIT_DONE;
-	return parts_write_key(compose->context, compose_key(compose, MODE_KEY, compose->name),
+	return parts_write_key(compose->context, compose_key(compose, COMPOSE_MODE_KEY, compose->name),
 	                       compose_join(compose, compose->kept_anonymous));
 }

@@ -13,7 +13,7 @@ static int find_remaining(struct machine *machine, struct slice user, struct buf
 	if (code != 0 || what->size != 0)
 		return code;
 	namespace_of_person(user, namespace);
-	code = catalog_namespace_find_content(machine->catalog, slice_of(namespace), what);
+	code = catalog_namespace_find_content(machine->catalog, slice_of(namespace), SLICE(""), what);
 	if (what->size != 0)
 		buffer_format(what, " in the namespace %s", namespace);
 	return code;

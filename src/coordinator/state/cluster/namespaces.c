@@ -3,6 +3,7 @@
 
 #include "catalog/tables/namespaces.h"
 #include "coordinator/state/jobs/internal.h"
+#include "records/part.h"
 
 /* Returns 1 if the namespace exists, and otherwise 0. Either way it may refuse the command. */
 static int check(struct machine *machine, struct slice name, struct slice person, struct answer *ret_answer)
@@ -47,12 +48,13 @@ int apply_in_namespace(struct machine *machine, const Log__Entry *command,
 int apply_delete_namespace(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
 	struct slice name = to_slice(command->delete_namespace->name);
+	struct slice ignored = slice_of(machine->version >= FEATURE_COMPOSE_MODE ? COMPOSE_MODE_KEY : "");
 	struct buffer what = BUFFER_EMPTY;
 	int code = catalog_namespace_read(machine->catalog, name, NULL);
 	if (code == 0) {
 		*ret_answer = answer_error(ERR_NOT_FOUND, "there is no namespace %.*s", SLICE_ARGS(name));
 	} else if (code == 1 && (code = jobs_flush(machine)) == 0 &&
-	           (code = catalog_namespace_find_content(machine->catalog, name, &what)) == 0) {
+	           (code = catalog_namespace_find_content(machine->catalog, name, ignored, &what)) == 0) {
 		if (what.size != 0)
 			*ret_answer = answer_error(ERR_CONFLICT, "the namespace %.*s still has %s; delete them first",
 			                           SLICE_ARGS(name), buffer_string(&what));
