@@ -67,7 +67,8 @@ if [ "$version" -ge 6 ]; then # release 0.5 has revisions, and imports ./seed
 	has "an import still refuses to replace what a task has written" "$(compose up --wait)" "seed:"
 fi
 back_up
-has "the repository has a backup of each release" "$(timeout=5m of a backup verify 2>&1)" "verified 2 backups"
+# Since state machine version 12, `backup configure` takes a backup too.
+has "the repository has the backups of both releases" "$(timeout=5m of a backup verify 2>&1)" "verified $((version >= 12 ? 3 : 2)) backups"
 compose down --volumes >"$work/down.log" || fail "down has failed"
 of a ingress disable >/dev/null || fail "the ingress does not stop"
 finish

@@ -29,7 +29,7 @@ declare -A value_of=([--config]=/dev/null [--listen]=127.0.0.1:1 [--advertise]=1
 	[--http-origins]=https://example.com [--http-link-url]=https://example.com [--log-kept]=1s [--log-kept-size]=1GiB
 	[--log-syslog]=/dev/log [--image-runtime]=off [--backup-every]=1h [--backup-max]=1GiB [--network-mtu]=1280
 	[--cluster]=0123456789abcdef0123456789abcdef [--fill-disk]=false [--resource]=gpu=0 [--outbound-only]=false
-	[--offer-memory]=1GiB [--only-selected]=false [--protect-disk]=false [--failed-kept-size]=1GiB
+	[--offer-memory]=1GiB [--only-selected]=false [--protect-disk]=false [--trust-all]=false [--failed-kept-size]=1GiB
 	[-o]=json [--output]=json [--timeout]=1s [--consistency]=local [--token-file]=$work/token)
 echo token >"$work/token"
 
