@@ -191,12 +191,9 @@ static int write_own_request(struct machine *machine, const struct job *job)
 	                                               job->definition->version, -(int64_t)job->id);
 }
 
-/* The first commit looks at everything, because an earlier release may have started it. */
-int workload_write_jobs(struct machine *machine)
+static int write_jobs(struct machine *machine, bool all)
 {
-	bool all = !machine->has_written_loaded;
 	int code = 0;
-	machine->has_written_loaded = true;
 	const struct job *job = all ? machine->jobs : machine->dirty_jobs;
 	for (; job != NULL && code == 0; job = all ? job->hh.next : job->next_dirty) {
 		code = write_request(machine, job->definition);
@@ -207,4 +204,13 @@ int workload_write_jobs(struct machine *machine)
 	for (; task != NULL && code == 0; task = all ? task->hh.next : task->next_dirty)
 		code = write_request(machine, task->definition);
 	return code;
+}
+
+/* The first commit also looks at all active jobs, because an earlier release may have started them. A job that has just
+ * ended is only among the dirty ones. */
+int workload_write_jobs(struct machine *machine)
+{
+	int code = machine->has_written_loaded ? 0 : write_jobs(machine, true);
+	machine->has_written_loaded = true;
+	return code != 0 ? code : write_jobs(machine, false);
 }
