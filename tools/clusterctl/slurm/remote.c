@@ -176,6 +176,18 @@ int remote_relay(const char *request)
 	return code;
 }
 
+/* The runner closes a connection without a request at its next SIGIO, and takes signals with lower numbers first. */
+void remote_await_runner(void)
+{
+	struct sockaddr_un address;
+	if (getenv(VARIABLE_KEY) == NULL)
+		return;
+	int connection = open_socket(&address);
+	if (connect(connection, (struct sockaddr *)&address, sizeof address) == 0 && shutdown(connection, SHUT_WR) == 0)
+		poll(&(struct pollfd){.fd = connection, .events = POLLIN}, 1, CONNECT_MS * CONNECT_TRIES);
+	close(connection);
+}
+
 /* --- The runner --- */
 
 bool remote_listen(struct remote_server *ret_server)

@@ -41,6 +41,9 @@ struct remote_server {
 	} *steps;
 };
 
+/* Returns when the runner on this node has passed on any PERSONAL_MEMORY_SIGNAL that it has got. */
+void remote_await_runner(void);
+
 /* The runner calls these. It gets SIGIO when there is something to serve. The first returns false with errno set. */
 bool remote_listen(struct remote_server *ret_server);
 void remote_serve(struct remote_server *server);

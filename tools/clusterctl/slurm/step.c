@@ -280,6 +280,12 @@ static void await_children(struct step *step, const sigset_t *signals, uint64_t 
 			signal_children(step, number);
 		}
 	}
+	/* The node kills a task while it tells the runner why, so the task's end can come before that signal. */
+	if (step->own != nullptr && step->code != 0)
+		remote_await_runner();
+	sigset_t pending;
+	if (sigpending(&pending) == 0 && sigismember(&pending, PERSONAL_MEMORY_SIGNAL))
+		runner_tell_of_memory();
 }
 
 static void start_children(struct step *step, const int *streams)
