@@ -70,7 +70,7 @@ it("restarts, reverts and takes down a project", async () => {
   await open("Projects");
   await confirm("Restart", "Restart project");
   await until("a restart", async () => (await value("SELECT count(*) FROM rollout WHERE kind = 'restart'")) === 1);
-  await run("compose", "-p", "blog", "down");
+  await run("compose", "-p", "blog", "down", "--like-docker");
   await run("compose", "-p", "blog", "revert");
   await page.reload(); // An action names the revision that the page shows.
   await confirm("Revert", "Revert project", "2");

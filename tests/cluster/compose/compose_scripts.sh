@@ -25,6 +25,9 @@ db=$(service db "trap 'echo reloaded' HUP; trap 'sleep 0.3; exit 5' TERM; echo b
 has "a command is refused by name" "$(said rm -sf)" '`compose rm` is not supported; use'
 has "so is an option" "$(said down --rmi=all)" '`compose down --rmi` is not supported; leave'
 has "and one that looks like ours" "$(said up --timeout 5)" "stop_grace_period"
+has "config needs the file itself" "$(said config)" "use --file"
+project "$web" "$(service built true '"build": {"context": "'"$PWD"'/conf"}')"
+has "build names a missing Dockerfile" "$(said build built)" "its Dockerfile does not exist"
 
 project "$web" "$db" "$(service once 'exit 3')"
 must --ansi never up -d

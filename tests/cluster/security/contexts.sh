@@ -57,6 +57,19 @@ has "that leaves no new context" "$(said --context new status)" "there is no con
 (umask 077 && echo '{"url": "http://127.0.0.1:2"}' >config/clusterd/contexts/begun.json)
 has "it is also refused for a context without a cluster" "$(refused_add begun)" "the script failed"
 has "which stays" "$(said context list)" "http://127.0.0.1:2"
+with_ssh() { PATH=$work/bin:$PATH said "$@"; }
+has "a recovery on such a machine fails too" "$(with_ssh --context new machine recover root@127.0.0.1 --package clusterd.deb \
+	--secret-file secret --repository "$work/repository" --password-file secret)" "the script failed"
+(umask 077 && echo '{"machines": "root@127.0.0.1", "address": "127.0.0.1:2,127.0.0.2:2"}' >config/clusterd/contexts/down.json)
+has "an upgrade names the machine that fails" "$(with_ssh --context down machine upgrade --package clusterd.deb)" \
+	"nothing was upgraded, because root@127.0.0.1 is down"
+same "a machine is forgotten" "$(with_ssh --context down machine forget root@127.0.0.1)" "exit 0"
+has "with its address" "$(said context list -o jsonl | grep '"down"')" '"address":"127.0.0.2:2","url":"","machines":""'
+
+ctl registry login 127.0.0.1:1 --username robot <<<password >/dev/null 2>&1
+has "a login to a registry is a secret of the cluster" "$(ctl secret list)" clusterd.registry.127.0.0.1
+ctl registry logout 127.0.0.1:1 >/dev/null
+same "a logout deletes it" "$(sql "SELECT count(*) FROM secret")" 0
 
 echo '{' >config/clusterd/contexts/broken.json
 has "a damaged context is named" "$(said --context broken status)" "broken.json is not a JSON object"
