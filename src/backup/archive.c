@@ -60,8 +60,11 @@ void backup_tar_header(struct buffer *out, const char *name, unsigned mode, uint
 	archive_write_open(archive, out, NULL, append_bytes, NULL);
 	int result = archive_write_header(archive, entry);
 	assert(result == ARCHIVE_OK && out->size == before + TAR_BLOCK);
-	archive_write_fail(archive); /* so that it adds no content and no end mark */
+	/* A failed archive adds no content. It must still be closed, or it leaks, and that adds an end mark. */
+	archive_write_fail(archive);
+	archive_write_close(archive);
 	archive_write_free(archive);
+	out->size = before + TAR_BLOCK;
 	archive_entry_free(entry);
 }
 
