@@ -2,6 +2,7 @@
 # - Time limits are multiplied by CLUSTERD_TEST_SLOWNESS. The default is 300 s.
 # - The tests in long.txt get the label `long`.
 # - If CLUSTERD_TEST_COSTS names a file, test-cost appends the processor time of each test to it.
+# - If CLUSTERD_TEST_NODES names another build directory, the tests start the clusterd of that one.
 # - `python3` is that of build/python, which tools/bootstrap makes.
 cmake_policy(VERSION 3.25)
 
@@ -24,6 +25,9 @@ function(add_test name)
   endif()
   math(EXPR last "${ARGC} - 1")
   foreach(i RANGE 1 ${last})
+    if(DEFINED ENV{CLUSTERD_TEST_NODES})
+      string(REPLACE "@CMAKE_BINARY_DIR@/src/daemon" "$ENV{CLUSTERD_TEST_NODES}/src/daemon" ARGV${i} "${ARGV${i}}")
+    endif()
     string(APPEND arguments " \"\${ARGV${i}}\"")
   endforeach()
   cmake_language(EVAL CODE "_add_test(\${name} ${arguments})")

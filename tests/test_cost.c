@@ -24,6 +24,7 @@ static int run(char **command)
 		err(1, "cannot start a process");
 	if (test == 0) {
 		unsetenv("CLUSTERD_TEST_COSTS");
+		unsetenv("CLUSTERD_TEST_NODES");
 		execvp(command[0], command);
 		err(127, "cannot run %s", command[0]);
 	}

@@ -19,11 +19,12 @@ install_sdks() { # released|current
 		mkdir "$work/npm-package"
 		"$compat/../sdk/npm_package" "$work/npm-package" >"$work/npm.log" 2>&1 || fail "cannot build the TypeScript SDK"
 		mv "$work/npm-package/app/node_modules" "$directory"
-		copy_python_sdk "$compat/../.." "$directory"
+		cp -a "$compat/../../sdk/python/clusterd" "$directory"
 	else
 		tar -C "$directory" -x --no-same-owner -f "$released/sdks.tar.xz" || fail "cannot unpack the SDKs"
 	fi
-	"$python" -m compileall -q "$directory/clusterd" || fail "cannot compile the Python SDK" # or each start would do it
+	# Without bytecode, each start would compile the SDK. tools/test has compiled today's.
+	[ -d "$directory/clusterd/__pycache__" ] || "$python" -m compileall -q "$directory/clusterd" || fail "cannot compile the Python SDK"
 	echo '{"type": "module"}' >"$directory/package.json"
 	cp "$compat"/{functions,client,tasks}.{py,js} "$directory"
 }

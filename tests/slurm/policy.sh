@@ -79,6 +79,7 @@ cancel_all
 
 # --- Quotas
 { of a quota set --everyone --cpu 2 --gpus 1 && of a quota set bob --cpu 3; } || fail "the quotas are refused"
+has "the list has the limits of each person" "$(of a quota list -o jsonl | grep '"bob"')" '"cpu":3'
 has "only an administrator sets one" "$(alice clusterctl quota set alice --cpu 9 2>&1)" "permission denied"
 has "what can never fit is refused" "$(waiting -c 3)" "the quota of alice is 2 CPUs"
 has "a person has the other limits of everyone" "$(bob sbatch -p gpu -G 2 --wrap true 2>&1)" "the quota of bob is 1 GPU"

@@ -13,5 +13,8 @@ if(CLUSTERD_QUICK_CLUSTERCTL)
     HAVE_ARCHIVES)
   set_target_properties(clusterctl PROPERTIES LINKS_ARCHIVES "${HAVE_ARCHIVES}")
   target_link_options(clusterctl PRIVATE -no-pie) # Relocating the tables of those archives takes a third of the rest.
+  if(CLUSTERD_SANITIZE)
+    target_link_options(clusterctl PRIVATE $<$<C_COMPILER_ID:GNU>:-static-libasan>)
+  endif()
 endif()
 install(TARGETS clusterctl RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})

@@ -92,6 +92,7 @@ of a token create brief --role read --ttl 1s >brief.token
 output=$(of a time correct 2>&1) || fail "the time is not corrected"
 has "the command warns of repeated times" "$output" "will fire again"
 same "the problem is gone" "$(status_field a problem)" ""
+has "clock shows the hybrid clock of that node" "$(of a clock -o json)" '{"node":"a","timestamp":'
 until_true "the schedule follows" schedule_is_due
 until_true "the token expires" refuses brief
 finish
