@@ -10,11 +10,11 @@ check_stored_rows a
 { [ "$(id -u)" = 0 ] && can_sandbox; } || skip "the rows are complete, but only root can run the work, and it needs namespaces"
 cp -a a-volumes restored-volumes
 
+have_restarted() { [ "$(cat "$1"-volumes/{,staging~}db/data.0/starts | xargs)" = "of-default of-default of-staging of-staging" ]; }
 check_namespaces() { # NODE
 	same "each namespace has its own key" "$(of "$1" kv get owner) $(staging "$1" kv get owner)" "default staging"
 	same "a token is still confined" "$(with_token "$1" ci kv get owner)" staging
 	fails "and cannot choose another namespace" staging with_token "$1" ci --namespace default kv get owner
-	have_restarted() { [ "$(cat "$1"-volumes/{,staging~}db/data.0/starts | xargs)" = "of-default of-default of-staging of-staging" ]; }
 	until_true "each service returns to its own volume, with its own secret" have_restarted "$1"
 }
 
