@@ -35,7 +35,7 @@ build() { # PRESET [TARGET...]
 	echo "Building ($1)"
 	{ # Steps may run side by side.
 		flock 9
-		configure "$1" && cmake_build "build/$1.log" --preset "$1" -j "$jobs" "${targets[@]}" -- -k 0
+		{ [ -n "${is_configured:-}" ] || configure "$1"; } && cmake_build "build/$1.log" --preset "$1" -j "$jobs" "${targets[@]}" -- -k 0
 	} 9>"build/$1.lock"
 }
 
@@ -44,7 +44,7 @@ build_selected() { # PRESET [CTEST OPTION...]
 	local list targets
 	list=$({ flock 9 && configure "$1" >&2 && tools/test-targets "build/$1" "${@:2}" && echo test-cost; } 9>"build/$1.lock")
 	mapfile -t targets <<<"$list"
-	build "$1" "${targets[@]}"
+	is_configured=yes build "$1" "${targets[@]}"
 }
 
 build_and_test() { # PRESET [CTEST OPTION...]

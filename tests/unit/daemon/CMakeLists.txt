@@ -17,6 +17,6 @@ clusterd_unit_test(node_addresses peers_fixture)
 clusterd_unit_test(freed_space peers_fixture)
 clusterd_unit_test(service_files peers_fixture)
 if(NOT CLUSTERD_SANITIZE) # It measures glibc's allocator, which a sanitizer replaces.
-  clusterd_unit_test(spare_memory clusterd_daemon)
+  clusterd_unit_test(spare_memory ALONE clusterd_daemon)
 endif()
 clusterd_unit_test(usage clusterd_daemon)

@@ -2,6 +2,7 @@
  * `main` of test_NAME.c to main_NAME, and exports it. */
 #include <dlfcn.h>
 #include <err.h>
+#include <malloc.h>
 #include <stdio.h>
 
 int main(int argc, char **argv)
@@ -14,5 +15,8 @@ int main(int argc, char **argv)
 	*(void **)&test = dlsym(RTLD_DEFAULT, symbol);
 	if (test == nullptr)
 		errx(2, "there is no test %s", argv[1]);
+	/* Each case would otherwise give its memory back, and the next one would fault it in again. */
+	mallopt(M_MMAP_THRESHOLD, 32 << 20);
+	mallopt(M_TRIM_THRESHOLD, 1 << 30);
 	return test();
 }
