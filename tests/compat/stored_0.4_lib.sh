@@ -93,7 +93,9 @@ check_repository() {
 	export XDG_CACHE_HOME=$work/cache
 	printf compatible >"$work/password"
 	use_quick_key "$work/repository" compatible
-	has "the repository is sound" "$("$CLUSTERCTL" backup verify "${from[@]}" 2>&1)" "verified 1 backup"
+	local backups="1 backup"
+	! since 0.11 || backups="2 backups" # `backup configure` has taken the first.
+	has "the repository is sound" "$("$CLUSTERCTL" backup verify "${from[@]}" 2>&1)" "verified $backups"
 	"$CLUSTERCTL" backup restore "${from[@]}" --data-dir "$data" >"$work/node.log" 2>&1 || fail "cannot restore the repository"
 	start_node
 	ctl backup restore --volumes "${from[@]}" >>"$work/node.log" 2>&1 || fail "cannot restore its volumes"
