@@ -15,7 +15,7 @@ from pathlib import Path
 TOLERANCE = 1.03
 HEADER = """\
 # What one unit of work costs a node. The test budget/counts fails if a count is more than 3% above this budget.
-# To accept a change: cmake --build build/dev --target budget
+# To accept a change: cmake --build build/optimized --target budget
 """
 
 Counts = dict[str, dict[str, float]]
@@ -47,7 +47,7 @@ def compare(counts: Counts, budget: Counts) -> int:
                 for work, row in counts.items() for name, count in row.items()
                 if count > budget[work][name] * TOLERANCE]
     if excesses:
-        print(*excesses, "If that is intended, run: cmake --build build/dev --target budget", sep="\n")
+        print(*excesses, "If that is intended, run: cmake --build build/optimized --target budget", sep="\n")
     return 1 if excesses else 0
 
 

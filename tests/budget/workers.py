@@ -32,7 +32,7 @@ PAYLOADS = HERE.parents[1] / "tools/bench/restate"
 VALUES = {"python": ["number", "2kB", "20kB", "text", "models"], "typescript": ["number", "20kB"]}
 HEADER = """\
 # What one unit of work costs a worker. The test budget/workers fails if a count is more than 3% above this budget.
-# To accept a change: cmake --build build/dev --target budget
+# To accept a change: cmake --build build/optimized --target budget
 """
 
 
