@@ -14,7 +14,7 @@ what_ran() { sort recorded | xargs && : >recorded; }
 files_are() { [ "$(of "$1" file list "$2" -o jsonl | wc -l)" = "$3" ]; } # NODE INSTANCE COUNT
 
 check_work_finishes() { # SERVER AGENT
-	local label id
+	local label id completed outcome
 	start "$1"
 	start_outbound_agent "$1" "$2"
 	same "the step that had the agent's GPU finishes" "$(of "$1" workflow wait running)" "\"3 $2 7 64\""
@@ -22,7 +22,9 @@ check_work_finishes() { # SERVER AGENT
 
 	for label in held ended; do
 		id=$(value_of "$1" "SELECT id FROM job WHERE args ->> 'label' = '$label'")
-		until_true "the $label array ends with one failed task" is "$1" failed2 "SELECT state || completed AS s FROM job WHERE id = $id"
+		# A job of release 0.11 without retries does not repeat its lost task either.
+		if [ $label = held ] && since 0.11; then completed=1; else completed=2; fi
+		until_true "the $label array fails" is "$1" failed$completed "SELECT state || completed AS s FROM job WHERE id = $id"
 		succeeds "it is retried" "" of "$1" job retry "$id" --wait
 	done
 	same "only the unfinished and the failed tasks have run" "$(what_ran)" "ended-1 held-1 held-2"
@@ -36,7 +38,9 @@ check_work_finishes() { # SERVER AGENT
 	until_true "a process is still paused" eval "of $1 workflow show $id | grep -q paused"
 	succeeds "until it is resumed" "" of "$1" process resume Sum
 	same "the release's keys find its results, so no step runs again" "$(of "$1" workflow wait "$id"):$(what_ran)" 2:
-	same "released results are computed again" "$(of "$1" workflow start Pipeline 2 --resume --wait):$(what_ran)" "4:repeat-2 write-2"
+	# Release 0.11 keeps the keys of released results. They are reused until a server deletes the files, which a backup lacks.
+	outcome=$(of "$1" workflow start Pipeline 2 --resume --wait):$(what_ran)
+	{ since 0.11 && [ "$1$outcome" = a4: ]; } || same "released results are computed again" "$outcome" "4:repeat-2 write-2"
 	stop_member "$2" || fail "the agent did not stop cleanly"
 	stop_member "$1" || fail "the server did not stop cleanly"
 }
