@@ -82,7 +82,7 @@ alice scancel "$id"
 until_true "a cancelled job leaves the queue" eval '[ -z "$(alice squeue -h)" ]'
 same "as CANCELLED" "$(fields signals)" CANCELLED
 
-submit memory -N 2 --mem 50 <<<'srun sh -c "[ \$SLURM_PROCID = 0 ] || exec python3 -c \"import time; x = b'"'x'"' * 200_000_000; time.sleep(100)\""'
+submit memory -N 2 --mem 150 <<<'srun sh -c "[ \$SLURM_PROCID = 0 ] || exec python3 -c \"import time; x = b'"'x'"' * 200_000_000; time.sleep(100)\""'
 until_true "the memory limit applies to a rank on another node" state_is memory OUT_OF_MEMORY
 has "and the output says so" "$(cat memory.out)" "has run out of memory on"
 
