@@ -12,11 +12,12 @@ foreach(page README.md CHANGELOG.md ${pages})
     ${CMAKE_SOURCE_DIR}/${page} ${CMAKE_SOURCE_DIR} ${programs})
   set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77)
 endforeach()
-# The workers of these guides also work when they are deployed.
-foreach(guide applications code live-output values)
-  add_test(NAME docs/deployed/${guide} COMMAND ${own_network} ${CMAKE_CURRENT_SOURCE_DIR}/run_docs.sh
-    ${CMAKE_SOURCE_DIR}/docs/guides/${guide}.md ${CMAKE_SOURCE_DIR} ${programs})
-  set_tests_properties(docs/deployed/${guide} PROPERTIES ENVIRONMENT RUN_DOCS_DEPLOY=KEY)
+# The workers of these pages also work when they are deployed.
+foreach(page guides/applications guides/code reference/requests reference/sdks)
+  cmake_path(GET page FILENAME name)
+  add_test(NAME docs/deployed/${name} COMMAND ${own_network} ${CMAKE_CURRENT_SOURCE_DIR}/run_docs.sh
+    ${CMAKE_SOURCE_DIR}/docs/${page}.md ${CMAKE_SOURCE_DIR} ${programs})
+  set_tests_properties(docs/deployed/${name} PROPERTIES ENVIRONMENT RUN_DOCS_DEPLOY=KEY)
 endforeach()
 # Programs of this document are compiled: with the library as it is built here.
 set_tests_properties(docs/guides/http docs/guides/extensions PROPERTIES ENVIRONMENT

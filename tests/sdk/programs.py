@@ -12,12 +12,15 @@ import sys
 from pathlib import Path
 
 ROOT = Path(__file__).parents[2]
+# The guide to testing imports the programs of the guide to functions.
+SHARED_DIRECTORIES = {"docs_guides_testing": "docs_guides_code"}
 
 
 def copy_programs(target):
     for page in [ROOT / "README.md", *ROOT.glob("sdk/*/README.md"), *ROOT.glob("docs/**/*.md")]:
         for name, text in re.findall(r"^```\w+ file=(\S+\.(?:py|ts|mjs))\n(.*?)^```", page.read_text(), re.M | re.S):
-            path = target / "_".join(page.relative_to(ROOT).with_suffix("").parts).replace("-", "_") / name
+            directory = "_".join(page.relative_to(ROOT).with_suffix("").parts).replace("-", "_")
+            path = target / SHARED_DIRECTORIES.get(directory, directory) / name
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text(text)
     shutil.copytree(ROOT / "examples", target / "examples")

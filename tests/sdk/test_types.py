@@ -26,7 +26,7 @@ def test_mypy_accepts_the_programs_of_the_manual_and_the_examples(tmp_path, monk
     monkeypatch.chdir(tmp_path)
     copy_programs(tmp_path)
     programs = sorted(str(path.relative_to(tmp_path)) for path in tmp_path.rglob("*.py"))
-    assert "docs_guides_files/pack.py" in programs and "examples/code/saga.py" in programs
+    assert "docs_reference_workers/pack.py" in programs and "examples/code/saga.py" in programs
     options = ["--explicit-package-bases", "--check-untyped-defs", "--ignore-missing-imports"]
     report, errors, status = mypy.run(["--cache-dir", os.devnull, *options, *programs])
     assert status == 0, report + errors

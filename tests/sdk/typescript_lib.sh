@@ -14,7 +14,8 @@ ln -s "$root"/node_modules/{@opentelemetry,esbuild,express,playwright-core,zod} 
 cp "$tests"/*.js "$tests"/*.flow "$tests"/typescript_types.ts .
 
 # Writes the blocks of the guide that name a file to the current directory.
-guide=$root/docs/guides/typescript.md
+guide=$work/guide.md
+cat "$root"/docs/guides/{code,testing,applications}.md "$root/docs/reference/workers.md" >"$guide"
 extract_guide() { awk '/^```/ { file = sub(/.* file=/, "") ? $0 : ""; next } file != "" { print > file }' "$guide"; }
 
 compile() { # OPTION... FILE...; the variable tsc may name another compiler

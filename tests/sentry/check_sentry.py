@@ -1,9 +1,8 @@
-"""The guide's two examples, with Sentry's own SDKs and an endpoint on loopback. tools/checks/sentry.sh runs this."""
+"""The two programs of examples/sentry, with Sentry's own SDKs and an endpoint on loopback. tools/checks/sentry.sh runs this."""
 
 import gzip
 import json
 import os
-import re
 import subprocess
 import sys
 import threading
@@ -14,7 +13,7 @@ from pathlib import Path
 import pytest
 from clusterd.testing import Node
 
-GUIDE = Path(__file__).parents[2] / "docs/guides/workers.md"
+EXAMPLES = Path(__file__).parents[2] / "examples/sentry"
 PYTHON = """
 import time
 @worker.task(retries=1, backoff=0.001)
@@ -47,7 +46,7 @@ class Endpoint(BaseHTTPRequestHandler):
     (sys.executable, "reported.py", PYTHON, "ZeroDivisionError"), ("node", "reported.mjs", JAVASCRIPT, "RangeError"),
 ])
 def test_sentry_gets_each_final_failure_once(program, file, more, kind):
-    example = re.search(rf"file={file}\n(.*?)```", GUIDE.read_text(), re.DOTALL)[1]
+    example = (EXAMPLES / file).read_text()
     exiting = example.replace("Worker(middleware", "Worker(exit_when_stuck=True, middleware")
     Path(file).write_text(exiting.replace("Worker({", "Worker({ exitWhenStuck: true,") + more)
     with ThreadingHTTPServer(("127.0.0.1", 0), Endpoint) as server, Node() as node:

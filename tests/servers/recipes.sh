@@ -1,9 +1,9 @@
 #!/bin/bash
-# Runs the recipes for `prepare` from the guide. It needs uv, micromamba and their registries; see tools/check environments.
+# Runs the recipes for `prepare` from the manual. It needs uv, micromamba and their registries; see tools/check environments.
 #   recipes.sh CLUSTERD CLUSTERCTL
 # shellcheck disable=SC2016,SC2034,SC2154 # The backticks are literal, and the sourced file shares these variables.
 CLUSTERD=$1 CLUSTERCTL=$2
-guide=$(realpath "$(dirname "$0")/../../docs/guides/steps.md")
+guide=$(realpath "$(dirname "$0")/../../docs/reference/process-settings.md")
 # shellcheck source=/dev/null
 . "$(dirname "$0")/../cluster/lib/node.sh"
 

@@ -1,5 +1,5 @@
 #!/bin/bash
-# The recipes for `prepare` in docs/guides/steps.md install a real package with venv, uv and micromamba.
+# The recipes for `prepare` in docs/reference/process-settings.md install a real package with venv, uv and micromamba.
 . "$(dirname "$0")/../build_lib.sh"
 
 command -v micromamba >/dev/null || skip_step "micromamba is not installed"
