@@ -1,4 +1,4 @@
-"""The two programs of examples/sentry, with Sentry's own SDKs and an endpoint on loopback. tools/checks/sentry.sh runs this."""
+"""Runs examples/sentry with Sentry's own SDKs and an endpoint on loopback. tools/checks/sentry.sh runs this."""
 
 import gzip
 import json

@@ -1,5 +1,5 @@
 #!/bin/bash
-# The examples of the failure hook in the guide, with Sentry's own SDKs for Python and Node.js.
+# The failure hooks of examples/sentry, with Sentry's own SDKs for Python and Node.js.
 . "$(dirname "$0")/../build_lib.sh"
 
 tools/bootstrap --node --python
