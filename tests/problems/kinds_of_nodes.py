@@ -152,7 +152,7 @@ class SnapshotsAndLogs(PlacesTest):
 LIBRARIES = ":".join(os.path.abspath(path) for path in sys.argv[1:3])
 
 if __name__ == "__main__":
-    need("node", "chromium", "prometheus", "caddy", "openssl", "ip", "nft", "unshare")
+    need("node", "chromium-headless-shell", "prometheus", "caddy", "openssl", "ip", "nft", "unshare")
     if sys.argv[3:4] != ["inside"]:
         if subprocess.run(["unshare", "--net", "--mount", "true"], check=False).returncode != 0:
             print("skipped: this test needs network and mount namespaces")

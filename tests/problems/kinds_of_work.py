@@ -167,5 +167,5 @@ class KindsOfWork(PlacesTest):
 
 
 if __name__ == "__main__":
-    need("node", "chromium", "prometheus")
+    need("node", "chromium-headless-shell", "prometheus")
     unittest.main()

@@ -4,7 +4,7 @@
 set -eu
 cd "$(dirname "$0")/../.."
 tools=(mkdocs)
-[ "$1" = links ] || tools+=(node npm chromium)
+[ "$1" = links ] || tools+=(node npm chromium-headless-shell)
 for tool in "${tools[@]}"; do
 	command -v "$tool" >/dev/null && continue
 	echo "skipped: the test of the site needs $tool; install it with tools/bootstrap --test --browser"

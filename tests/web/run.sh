@@ -3,7 +3,7 @@
 #   run.sh CLUSTERD CLUSTERCTL [ui | pages | many | projects | builds | operator | pipeline | deployed]
 set -eu
 here=$(dirname "$0")
-for tool in node npm chromium python3; do
+for tool in node npm chromium-headless-shell python3; do
 	command -v $tool >/dev/null && continue
 	echo "skipped: the browser tests need $tool; install it with tools/bootstrap --browser"
 	exit 77

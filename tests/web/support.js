@@ -119,7 +119,7 @@ export function actionsOf(page) {
 
 export function launchBrowser() {
   return chromium.launch({
-    executablePath: execFileSync("sh", ["-c", "command -v chromium"], { encoding: "utf8" }).trim(),
+    executablePath: execFileSync("sh", ["-c", "command -v chromium-headless-shell"], { encoding: "utf8" }).trim(),
     // Chromium refuses to start its sandbox as root.
     chromiumSandbox: process.getuid() !== 0,
     args: [
