@@ -3,6 +3,7 @@
 #ifndef CLUSTERD_PROCESS_OUTPUT_LOG_H
 #define CLUSTERD_PROCESS_OUTPUT_LOG_H
 
+#include "base/error.h"
 #include "records/link_mask.h"
 
 #include <stddef.h>
@@ -36,5 +37,17 @@ struct output {
 /* Appends bytes, without the signatures of links. Those that cannot be written are dropped, and a later line of the
  * output says how many. */
 void output_keep(struct output *output, const char *data, size_t size);
+/* Appends to the last file of a log whose writer has ended. */
+void output_log_append(const char *directory, const char *name, struct slice bytes);
+
+constexpr size_t OUTPUT_LOG_READ_MAX = 1 << 20;
+
+/* Appends up to `size` bytes of the log `name` to `out`, but no more than OUTPUT_LOG_READ_MAX. It reads from `offset`, or
+ * the last bytes if that is -1. `ret_offset` is where the bytes begin, which is later if rotation has deleted that part.
+ * Any thread may call it while the log is written. ERR_NOT_FOUND: the directory is gone. */
+int output_log_read(const char *directory, const char *name, int64_t offset, size_t size, struct buffer *out,
+                    uint64_t *ret_offset, bool *ret_at_end, struct error *error);
+/* Appends the last `size` bytes of a log, if it exists. Returns whether the log had more before them. */
+bool output_log_tail(const char *directory, const char *name, size_t size, struct buffer *out);
 
 #endif

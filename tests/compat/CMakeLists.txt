@@ -96,7 +96,8 @@ add_program_test(examples/c cluster/data/library.sh ${programs} ${tree}/c-exampl
 add_compat_test(upgrade upgrade_short.sh ${last} ${programs} $<TARGET_FILE:compat_refusals>)
 add_compat_test(scoped_commands scoped_commands.sh $<TARGET_FILE:clusterctl> ${last})
 add_compat_test(mixed_files mixed_files.sh ${last} ${programs})
+add_compat_test(running_logs running_logs.sh ${last} ${programs})
 add_compat_test(compose_mode compose_mode.sh ${programs})
 set_tests_properties(compat/upgrade PROPERTIES TIMEOUT 1800 COST 200)
-set_tests_properties(compat/mixed_files compat/scoped_commands compat/compose_mode
+set_tests_properties(compat/mixed_files compat/running_logs compat/scoped_commands compat/compose_mode
   PROPERTIES TIMEOUT 1800 DEPENDS compat/upgrade)

@@ -16,6 +16,7 @@ if [ "$extent" = rows ]; then
 	finish
 	exit
 fi
+! since 0.2 || touch "$data"/step-logs/* # Otherwise the logs would have expired since the release.
 ! since 0.3 || install_sdks current
 ! since 0.4 || install_sdks released
 
@@ -68,6 +69,9 @@ check_work_finishes() { # ROWS_BEFORE IS_BACKUP
 	ctl lease revoke "$(sql "SELECT id FROM lease WHERE owner = 'fixture'")" >/dev/null
 	until_true "revoking the long lease deletes its key" sql_is 0 "SELECT count(*) FROM kv WHERE key = 'long-lease'"
 	has "the failed workflow keeps its error" "$(ctl workflow wait "$(id_of failed)" 2>&1)" "the gate is closed"
+	if since 0.2 && [ "$2" = false ] && [ "$fixture" = stored ]; then
+		same "and the logs of both attempts" "$(ctl workflow logs "$(id_of failed)" | grep -c "the gate is closed")" 2
+	fi
 	ctl workflow retry "$(id_of failed)" >/dev/null
 	result_is failed '"repaired"'
 	same "a stored definition starts a new workflow" "$(ctl workflow start Completed 1 --wait)" 4

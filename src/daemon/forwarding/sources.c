@@ -2,13 +2,13 @@
  * they are deleted before the receiver takes them. */
 #include "daemon/forwarding/sources.h"
 
-#include "base/json.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "executor/calls/step_logs.h"
 #include "executor/files/file_io.h"
 #include "executor/tasks/allocations.h"
+#include "process/output_log.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -18,14 +18,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
-#include <unistd.h>
 #include <uthash.h>
 
 #define POSITIONS_FILE "log-positions"
 #define READ_BYTES (32u << 10)
 #define BATCH_BYTES (256u << 10)
 #define SURVEY_BYTES (64u << 20) /* of one log at a time, which is more than its files hold */
-#define DESCRIPTION_MAX (1u << 20)
 #define STREAMS 2
 #define TIME_SIZE 40
 
@@ -90,11 +88,9 @@ static void forget(struct log_sources *sources, struct source *source)
 	mem_free(source);
 }
 
-static void path_of(const struct log_sources *sources, const struct source *source, const char *file,
-                    char ret_path[PATH_MAX])
+static void path_of(const struct log_sources *sources, const struct source *source, char ret_path[PATH_MAX])
 {
-	snprintf(ret_path, PATH_MAX, "%s/%s/%" PRIu64 "/%s", sources->data_dir, places[source->place], source->key.id,
-	         file);
+	snprintf(ret_path, PATH_MAX, "%s/%s/%" PRIu64, sources->data_dir, places[source->place], source->key.id);
 }
 
 /* --- positions --- */
@@ -181,25 +177,20 @@ static bool describe_task(const char *directory, struct source *source, struct j
 	return record != NULL;
 }
 
-static bool describe_step(const char *path, struct source *source, struct json_writer *json)
+static bool describe_step(const char *directory, struct source *source, struct json_writer *json)
 {
-	static const char *const names[] = {"instance", "ref", "process", "attempt"};
-	int file = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-	if (file < 0)
-		return false;
-	char *text = mem_alloc(DESCRIPTION_MAX);
-	ssize_t size = file_read_all(file, text, DESCRIPTION_MAX);
-	struct slice object = json_trim((struct slice){text, size > 0 ? (size_t)size : 0});
-	struct slice value;
-	bool is_whole = json_check(object, NULL) == 0 && json_kind(object) == JSON_OBJECT;
-	for (size_t i = 0; is_whole && i < sizeof names / sizeof *names; i++) {
-		if (json_member(object, slice_of(names[i]), &value))
-			json_write_raw(json, names[i], value);
+	struct arena arena = {0};
+	struct step_log_entry entry;
+	bool found = step_log_identify(directory, &arena, &entry);
+	if (found) {
+		json_write_uint(json, "instance", entry.instance);
+		json_write_uint(json, "ref", entry.ref);
+		json_write_string(json, "process", entry.process);
+		json_write_uint(json, "attempt", entry.attempt);
+		source->names[0] = STEP_LOG_NAME;
 	}
-	source->names[0] = is_whole ? STEP_LOG_NAME : NULL;
-	mem_free(text);
-	close(file);
-	return is_whole;
+	arena_finish(&arena);
+	return found;
 }
 
 /* Reads whose log it is. The file may not be complete yet. */
@@ -208,7 +199,7 @@ static void describe(const struct log_sources *sources, struct source *source)
 	char path[PATH_MAX];
 	struct buffer text = BUFFER_EMPTY;
 	struct json_writer json = {.out = &text, .comma = true};
-	path_of(sources, source, source->key.is_step ? "call" : "", path);
+	path_of(sources, source, path);
 	if (source->key.is_step ? describe_step(path, source, &json) : describe_task(path, source, &json))
 		source->labels = mem_string(buffer_string(&text));
 	buffer_finish(&text);
@@ -220,10 +211,10 @@ static bool read_stream(struct log_sources *sources, const struct source *source
 {
 	char path[PATH_MAX];
 	bool at_end;
-	path_of(sources, source, "", path);
+	path_of(sources, source, path);
 	buffer_clear(&sources->bytes);
-	return task_output_read(path, source->names[index], (int64_t)*offset, size, &sources->bytes, offset, &at_end,
-	                        NULL) == 0;
+	return output_log_read(path, source->names[index], (int64_t)*offset, size, &sources->bytes, offset, &at_end,
+	                       NULL) == 0;
 }
 
 static uint64_t count_lines(const struct buffer *bytes)

@@ -4,6 +4,7 @@
 #include "executor/tasks/task_lines.h"
 #include "executor/tasks/task_usage.h"
 #include "net/jobs_watch.h"
+#include "process/output_log.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -127,9 +128,9 @@ static void output_run(struct job *job)
 {
 	struct errand *errand = (struct errand *)job;
 	if (errand->code == 0)
-		errand->code = task_output_read(errand->path, errand->standard_error ? "stderr" : "stdout", errand->offset,
-		                                errand->size, &errand->bytes, &errand->begin, &errand->at_end,
-		                                &errand->error);
+		errand->code = output_log_read(errand->path, errand->standard_error ? "stderr" : "stdout", errand->offset,
+		                               errand->size, &errand->bytes, &errand->begin, &errand->at_end,
+		                               &errand->error);
 }
 
 static void lines_run(struct job *job)

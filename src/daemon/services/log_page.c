@@ -5,6 +5,7 @@
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "base/utf8.h"
+#include "process/output_log.h"
 #include "process/writers.h"
 #include "records/namespace.h"
 
@@ -142,10 +143,8 @@ enum progress { LOG_FINISHED, LOG_WAITING, LOG_UNREAD };
 static enum progress read_wait(struct log_page *page, struct source *source, struct json_writer *json)
 {
 	struct buffer tail = BUFFER_EMPTY;
-	uint64_t start;
-	bool at_end;
 	if (source->entry.open && page->room >= READ_MIN)
-		task_output_read(source->directory, source->name, -1, WAIT_TAIL_SIZE, &tail, &start, &at_end, NULL);
+		output_log_tail(source->directory, source->name, WAIT_TAIL_SIZE, &tail);
 	const char *line = tail.size != 0 ? memmem(tail.data, tail.size, WRITERS_NOTICE, strlen(WRITERS_NOTICE)) : NULL;
 	const char *end = line != NULL ? memchr(line, '\n', (size_t)(tail.data + tail.size - line)) : NULL;
 	if (end != NULL && end - line < READ_MIN - ITEM_COST) {
@@ -164,8 +163,8 @@ static enum progress read_source(struct log_page *page, struct source *source, s
 	if (page->room < READ_MIN)
 		return LOG_UNREAD;
 	/* A task's directory does not exist at first and moves at the end; a step's is missing when it has expired. */
-	if (task_output_read(source->directory, source->name, (int64_t)source->offset, page->room, &bytes, &start,
-	                     &at_end, NULL) != 0)
+	if (output_log_read(source->directory, source->name, (int64_t)source->offset, page->room, &bytes, &start,
+	                    &at_end, NULL) != 0)
 		return source->entry.allocation != 0 ? LOG_WAITING : LOG_FINISHED;
 	bool finished = at_end && !source->entry.open;
 	bool stuck = !at_end && bytes.size == 0; /* a file cannot be read; asking again immediately would not help */

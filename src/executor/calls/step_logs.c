@@ -160,30 +160,37 @@ static bool write_call_file(const char *directory, const struct step_log_entry *
 	return written;
 }
 
-static void read_call_file(struct step_logs *logs, uint64_t id)
+bool step_log_identify(const char *directory, struct arena *arena, struct step_log_entry *ret_entry)
 {
 	char text[CALL_FILE_MAX];
-	struct slice name;
-	struct buffer process = BUFFER_EMPTY;
-	char *path = mem_format("%s/%" PRIu64 "/call", logs->directory, id);
+	char *path = mem_format("%s/call", directory);
 	ssize_t size = file_read_start(AT_FDCWD, path, text, sizeof text);
 	struct slice object = {text, size > 0 ? (size_t)size : 0};
 	mem_free(path);
-	if (json_check(object, NULL) != 0 || json_kind(object) != JSON_OBJECT ||
-	    !json_member(object, SLICE("process"), &name) || json_kind(name) != JSON_STRING)
-		return;
-	json_unquote(&process, name);
-	const struct step_log_entry entry = {
-		.id = id,
+	if (json_check(object, NULL) != 0 || json_kind(json_get(object, "process")) != JSON_STRING)
+		return false;
+	*ret_entry = (struct step_log_entry){
 		.instance = (uint64_t)json_get_number(object, "instance"),
 		.ref = (uint32_t)json_get_number(object, "ref"),
 		.attempt = (uint32_t)json_get_number(object, "attempt"),
 		.allocation = (uint64_t)json_get_number(object, "allocation"),
 		.standard_output = json_get_number(object, "stdout") != 0,
-		.process = (char *)(uintptr_t)buffer_string(&process),
+		.process = json_keep(arena, json_get(object, "process")),
 	};
-	add_entry(logs, &entry);
-	buffer_finish(&process);
+	return true;
+}
+
+static void load_entry(struct step_logs *logs, uint64_t id)
+{
+	struct arena arena = {0};
+	struct step_log_entry entry;
+	char *directory = step_logs_path(logs, id);
+	if (step_log_identify(directory, &arena, &entry)) {
+		entry.id = id;
+		add_entry(logs, &entry);
+	}
+	mem_free(directory);
+	arena_finish(&arena);
 }
 
 /* Adds an open entry to the index. The result is valid until the next change. */
@@ -364,7 +371,7 @@ static void load_index(struct step_logs *logs)
 	while ((found = readdir(directory)) != NULL) {
 		uint64_t id = strtoull(found->d_name, NULL, 10);
 		if (id != 0)
-			read_call_file(logs, id);
+			load_entry(logs, id);
 	}
 	closedir(directory);
 	if (logs->count > 0)

@@ -3,6 +3,7 @@
 #ifndef CLUSTERD_EXECUTOR_CALLS_STEP_LOGS_H
 #define CLUSTERD_EXECUTOR_CALLS_STEP_LOGS_H
 
+#include "base/arena.h"
 #include "base/error.h"
 #include "base/slice.h"
 #include "coordinator/assignment.h"
@@ -58,5 +59,7 @@ bool step_logs_removed(const struct step_logs *logs, uint64_t instance);
 /* All entries in the order of their ids, valid until the next change. The directories of some may have expired. */
 const struct step_log_entry *step_logs_list(const struct step_logs *logs, size_t *ret_count);
 char *step_logs_path(const struct step_logs *logs, uint64_t id); /* the caller frees it */
+/* Reads to which attempt the log in `directory` belongs, on any thread. It fails while that is still being written. */
+bool step_log_identify(const char *directory, struct arena *arena, struct step_log_entry *ret_entry);
 
 #endif

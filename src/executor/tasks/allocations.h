@@ -114,13 +114,6 @@ void allocations_volumes_changed(struct allocations *allocations, bool replaced)
 struct slice allocations_volume_list(const struct allocations *allocations);
 uint32_t allocations_running(const struct allocations *allocations);
 
-/* A piece of output, over all rotated files that are left, as if they were one: from `offset` of what was ever written (−1: the last
- * `size` bytes of what is there). `ret_offset`: where what was read begins; it is later than asked for when that is gone.
- * `ret_ended`: nothing more will come after it. ERR_NOT_FOUND. Reading is bounded by `size`, at most 1 MiB. */
-int allocations_read_output(struct allocations *allocations, uint64_t id, bool standard_error, int64_t offset,
-                            size_t size, struct buffer *ret_output, uint64_t *ret_offset, bool *ret_ended,
-                            struct error *error);
-
 /* Starts the task of an `attached` job, and takes the descriptors. ERR_NOT_FOUND: it is not waiting for them, or not yet. */
 struct supervised_streams;
 int allocations_attach(struct allocations *allocations, uint64_t id, const struct supervised_streams *streams,
@@ -136,7 +129,7 @@ int allocations_find_isolation(const struct allocations *allocations, uint64_t i
 /* Gives such a request another user or working directory, where these are not empty. ERR_INVALID, ERR_DENIED. */
 int allocations_adjust_isolation(const struct allocations *allocations, struct slice user,
                                  struct slice directory, struct isolation_request *request, struct error *error);
-/* The directory with the output of one, living or kept, for task_output_read on any thread; `ret_ended`: it writes no more.
+/* The directory with the output of one, living or kept, for output_log_read on any thread; `ret_ended`: it writes no more.
  * ERR_NOT_FOUND. */
 int allocations_find_output(const struct allocations *allocations, uint64_t id, char *ret_path, size_t size,
                             bool *ret_ended, struct error *error);
@@ -146,9 +139,6 @@ int allocations_find_files(struct allocations *allocations, uint64_t id, char **
 int allocations_delete_results(struct allocations *allocations, uint64_t job, uint64_t id); /* with the output */
 struct retention *allocations_retention(const struct allocations *allocations);
 bool task_directory_has_files(const char *directory); /* Looks into its work/, on any thread. */
-/* The output `name` (stdout, stderr) in that directory: as allocations_read_output. `ret_at_end`: up to what there is now. No state. */
-int task_output_read(const char *directory, const char *name, int64_t offset, size_t size, struct buffer *ret_output,
-                     uint64_t *ret_offset, bool *ret_at_end, struct error *error);
 
 /* The file `order` in that directory; NULL: it is missing or damaged. The order's `isolation`, `call`, `program` and checks are never
  * NULL. No state. */

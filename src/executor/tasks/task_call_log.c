@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "executor/calls/kept_directories.h"
 #include "executor/calls/step_logs.h"
+#include "process/output_log.h"
 #include "workflow/steps/outputs.h"
 
 void task_call_log_begin(const struct task *task)
@@ -23,13 +24,7 @@ void task_call_log_begin(const struct task *task)
 
 static bool has_written(const void *directory, const char *name)
 {
-	struct buffer last = BUFFER_EMPTY;
-	uint64_t offset;
-	bool at_end;
-	task_output_read(directory, name, -1, 1, &last, &offset, &at_end, NULL);
-	bool found = last.size != 0;
-	buffer_finish(&last);
-	return found;
+	return output_log_tail(directory, name, 0, &(struct buffer){0});
 }
 
 static struct step_log_entry attempt_of(const struct task *task)

@@ -2,7 +2,6 @@
 #include "executor/tasks/task_lines.h"
 
 #include "base/memory.h"
-#include "executor/tasks/allocations.h"
 #include "process/output_log.h"
 
 #include <string.h>
@@ -37,8 +36,8 @@ static uint64_t read_at(struct search *search, const char *name, int64_t offset,
 	bool at_end;
 	buffer_clear(bytes);
 	if (search->code == 0)
-		search->code = task_output_read(search->directory, name, offset, size, bytes, &begin, &at_end,
-		                                search->error);
+		search->code = output_log_read(search->directory, name, offset, size, bytes, &begin, &at_end,
+		                               search->error);
 	return begin;
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "executor/calls/step_logs.h"
+#include "process/output_log.h"
 
 #include <limits.h>
 
@@ -25,9 +26,7 @@ void task_note(struct task *task)
 static size_t complaint_size(const struct task *task)
 {
 	struct buffer tail = BUFFER_EMPTY;
-	uint64_t offset;
-	bool at_end;
-	task_output_read(task->directory, "stderr", -1, CALL_COMPLAINT_SIZE, &tail, &offset, &at_end, NULL);
+	output_log_tail(task->directory, "stderr", CALL_COMPLAINT_SIZE, &tail);
 	const char *text = buffer_string(&tail);
 	const char *before = tail.size > 0 ? memrchr(text, '\n', tail.size - 1) : NULL;
 	const char *line = before != NULL ? before + 1 : text;

@@ -8,6 +8,7 @@
 #include "executor/calls/output.h"
 #include "executor/calls/prepared.h"
 #include "executor/calls/variables.h"
+#include "process/output_log.h"
 
 #include <inttypes.h>
 
@@ -60,9 +61,7 @@ void task_step_log_stderr(const struct task *task)
 	struct complaints complaints = {0};
 	struct buffer text = BUFFER_EMPTY;
 	msec now = loop_now(task->allocations->loop);
-	uint64_t offset;
-	bool at_end;
-	task_output_read(task->directory, "stderr", -1, LOGGED_MAX, &text, &offset, &at_end, NULL);
+	output_log_tail(task->directory, "stderr", LOGGED_MAX, &text);
 	if (text.size != 0) {
 		char *name = mem_format("%.*s of workflow %" PRIu64, SLICE_ARGS(to_slice(call->process)),
 		                        call->instance);
@@ -83,9 +82,7 @@ static bool has_timed_out(const struct task *task)
 enum task_outcome task_step_failure(const struct task *task, struct buffer *ret_message)
 {
 	struct buffer complaints = BUFFER_EMPTY;
-	uint64_t offset;
-	bool at_end;
-	task_output_read(task->directory, "stderr", -1, STEP_MESSAGE_MAX, &complaints, &offset, &at_end, NULL);
+	output_log_tail(task->directory, "stderr", STEP_MESSAGE_MAX, &complaints);
 	bool timed_out = has_timed_out(task);
 	if (timed_out)
 		buffer_format(ret_message, "it did not finish within its timeout of %" PRIu64 " ms",

@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "leftovers.h"
+#include "task_output.h"
 
 #include <signal.h>
 #include <stdio.h>

@@ -1,5 +1,6 @@
 clusterd_unit_test(child ALONE clusterd_process)
 clusterd_unit_test(outside_program clusterd_process)
+clusterd_unit_test(output_log clusterd_process)
 clusterd_unit_test(supervisor ALONE clusterd_process)
 clusterd_unit_test(supervised ALONE clusterd_process)
 clusterd_unit_test(cgroup_limits clusterd_process)

@@ -16,6 +16,7 @@
 
 #include "descriptors.h"
 #include "leftovers.h"
+#include "task_output.h"
 
 #include <dirent.h>
 #include <fcntl.h>
