@@ -19,6 +19,8 @@ find_package(PkgConfig REQUIRED)
 # linker takes their archives. A program with the property LINKS_ARCHIVES has those archives, but loads glibc.
 macro(clusterd_dependency name)
   pkg_check_modules(${name} REQUIRED IMPORTED_TARGET ${ARGN})
+  # This library repeats libevent_core and libevent_extra, and a program would load both copies.
+  list(FILTER ${name}_LINK_LIBRARIES EXCLUDE REGEX "/libevent\\.so$")
   set(is_self_contained $<BOOL:$<TARGET_PROPERTY:SELF_CONTAINED>>)
   set(links_archives $<BOOL:$<TARGET_PROPERTY:LINKS_ARCHIVES>>)
   set(is_usual $<NOT:$<OR:${is_self_contained},${links_archives}>>)
@@ -28,7 +30,7 @@ macro(clusterd_dependency name)
 endmacro()
 
 clusterd_dependency(LIBEVENT libevent_core>=2.1.12)
-clusterd_dependency(LIBEVENT_HTTPS libevent_openssl libevent_extra libssl libcrypto)
+clusterd_dependency(LIBEVENT_HTTPS libevent_openssl libevent_extra libevent_core libssl libcrypto)
 clusterd_dependency(PROTOBUF_C libprotobuf-c>=1.3.3)
 set(CLUSTERD_SQLITE_MINIMUM 3.40)
 clusterd_dependency(SQLITE sqlite3>=${CLUSTERD_SQLITE_MINIMUM})

@@ -29,8 +29,8 @@ install(DIRECTORY ${CMAKE_SOURCE_DIR}/examples/postgres DESTINATION ${CMAKE_INST
 install(FILES clusterd.sysusers DESTINATION lib/sysusers.d RENAME clusterd.conf)
 install(FILES ${CMAKE_SOURCE_DIR}/LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME copyright)
 install(FILES ${CMAKE_SOURCE_DIR}/CHANGELOG.md DESTINATION ${CMAKE_INSTALL_DOCDIR})
-# Every build has these libraries inside its programs. Only Debian has their notices in this place.
-foreach(library libarchive libseccomp libunistring)
+# The programs have these libraries inside them. Only Debian has their notices in this place.
+foreach(library libarchive libevent libprotobuf-c libseccomp libsqlite3 libssl libunistring libxxhash)
   install(FILES ${CMAKE_SYSROOT}/usr/share/doc/${library}-dev/copyright DESTINATION ${CMAKE_INSTALL_DOCDIR}
     RENAME copyright.${library} OPTIONAL)
 endforeach()

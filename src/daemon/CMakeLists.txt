@@ -11,6 +11,10 @@ clusterd_library(daemon
 # Extensions call the functions of clusterd.h and clusterd_extension.h in the program, so it contains and exports them all.
 add_executable(clusterd main.c $<TARGET_OBJECTS:clusterd_client> $<TARGET_OBJECTS:clusterd_extension>)
 target_link_options(clusterd PRIVATE -Wl,--dynamic-list=${CMAKE_SOURCE_DIR}/src/extension/exports.list)
+# Packed relocations save a node 0.4 MiB of memory. The linkers of some architectures lack them.
+include(CheckLinkerFlag)
+check_linker_flag(C -Wl,--fatal-warnings,-z,pack-relative-relocs HAVE_PACKED_RELOCATIONS)
+target_link_options(clusterd PRIVATE $<$<BOOL:${HAVE_PACKED_RELOCATIONS}>:-Wl,-z,pack-relative-relocs>)
 target_compile_definitions(clusterd PRIVATE CLUSTERD_VERSION="${PROJECT_VERSION}")
 target_link_libraries(clusterd PRIVATE clusterd_daemon)
 install(TARGETS clusterd RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})

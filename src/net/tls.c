@@ -154,12 +154,6 @@ static void destroy_shared(void)
 	shared_context = NULL;
 }
 
-void tls_prepare_short_program(void)
-{
-	OPENSSL_init_crypto(OPENSSL_INIT_NO_ADD_ALL_CIPHERS | OPENSSL_INIT_NO_ADD_ALL_DIGESTS | OPENSSL_INIT_NO_ATEXIT,
-	                    NULL);
-}
-
 static void create_shared(void)
 {
 	shared_method = BIO_meth_new(BIO_TYPE_SOURCE_SINK, "clusterd");

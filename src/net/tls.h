@@ -22,10 +22,6 @@
 
 struct tls;
 
-/* Makes OpenSSL skip its table of legacy algorithm names and its clean-up at exit, which are a fifth of the instructions
- * of a short command. Call it before any other use of OpenSSL, and only in a program that reads no certificate. */
-void tls_prepare_short_program(void);
-
 /* Whether the first TLS_DETECT_SIZE bytes that one side sends are TLS. The sixth byte is then a handshake type or an
  * alert level and never 0, whereas it is always 0 in a frame (wire/frame.h). */
 bool tls_detect(struct slice first);

@@ -6,6 +6,8 @@
 
 #include "base/memory.h"
 #include "base/text_file.h"
+#include "net/address.h"
+#include "net/few_algorithms.h"
 #include "store/lock.h"
 
 #include <limits.h>
@@ -163,5 +165,11 @@ int choose_node(struct context *context, const struct command_line *command, con
 	context->address_is_default = context->address == NULL;
 	if (context->address_is_default)
 		context->address = default_address();
-	return code == 0 && name != NULL && !command->no_cluster ? saved_context_apply(context, &context->arena) : code;
+	if (code == 0 && name != NULL && !command->no_cluster)
+		code = saved_context_apply(context, &context->arena);
+	/* A local socket needs no OpenSSL, and the commands of the ingress need all of it for their certificates. */
+	bool uses_tls = code == 0 && !command->no_cluster && !address_is_file(context->address);
+	if (uses_tls && strncmp(command->words, "ingress ", 8) != 0)
+		few_algorithms_install();
+	return code;
 }

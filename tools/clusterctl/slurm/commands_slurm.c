@@ -3,7 +3,6 @@
 #include "options.h"
 #include "runner.h"
 
-#include "net/tls.h"
 #include "os/file.h"
 #include "os/log.h"
 
@@ -48,7 +47,7 @@ int slurm_connect(struct context *ret_context)
 {
 	*ret_context = (struct context){.timeout = TIMEOUT_MS};
 	log_set_level(LOG_WARNING);
-	return choose_node(ret_context, &(struct command_line){0}, NULL, NULL, NULL) != 0 ? EXIT_FAILED : 0;
+	return choose_node(ret_context, &(struct command_line){.words = ""}, NULL, NULL, NULL) != 0 ? EXIT_FAILED : 0;
 }
 
 void slurm_disconnect(struct context *context)
@@ -84,7 +83,6 @@ bool slurm_main(int argc, char **argv, int *ret_code)
 		if (command->name == NULL)
 			return false;
 		slurm_name = command->name;
-		tls_prepare_short_program();
 		*ret_code = run_named(command, argc, argv);
 	}
 	return true;
