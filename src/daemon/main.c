@@ -39,8 +39,8 @@ static int run(struct config *config)
 	}
 	config->cgroup_limits = cgroup_enable_limits(&reason) == 0;
 	if (!config->cgroup_limits)
-		log_write(reason.code == ERR_NOT_FOUND ? LOG_DEBUG : LOG_INFO, "jobs", "memory limits are enforced by polling: %s",
-		          reason.text);
+		log_write(reason.code == ERR_NOT_FOUND ? LOG_DEBUG : LOG_INFO, "jobs",
+		          "memory limits are enforced by polling: %s", reason.text);
 	launch_raise_files();
 	return host_run(config, &error) != 0 ? failed(&error) : 0;
 }
@@ -51,7 +51,8 @@ static int write_salvage(const struct config *config)
 	struct salvaged salvaged;
 	if (salvage(config->data_dir, config->salvage, &salvaged, &error) != 0)
 		return failed(&error);
-	printf("entry %" PRIu64 " of term %" PRIu64 " is the last one in %s\n", salvaged.index, salvaged.term, config->salvage);
+	printf("entry %" PRIu64 " of term %" PRIu64 " is the last one in %s\n", salvaged.index, salvaged.term,
+	       config->salvage);
 	return 0;
 }
 
@@ -65,8 +66,7 @@ int main(int argc, char **argv)
 {
 	struct config config;
 	struct error error = {0};
-	child_shim_main(argc, argv);
-	supervisor_main(argc, argv);
+	runners_main(argc, argv);
 	images_pull_main(argc, argv);
 	router_main(argc, argv);
 	backup_task_main(argc, argv);

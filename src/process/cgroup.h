@@ -1,4 +1,4 @@
-/* A control group (version 2) of its own for each shim and task, below the daemon's, where that is allowed: ending a group
+/* A control group (version 2) of its own for each runner and task, below the daemon's, where that is allowed: ending a group
  * is one write, and nothing that forks can outrun it. Without it, everything works by the process tree alone. */
 #ifndef CLUSTERD_PROCESS_CGROUP_H
 #define CLUSTERD_PROCESS_CGROUP_H
@@ -32,7 +32,7 @@ void cgroup_remember_base(void);
 bool cgroup_read(const char *path, const char *name, char *ret_text, size_t size);
 bool cgroup_write(const char *path, const char *name, const char *text);
 
-/* Where the group of the shim `pid` is, or would be. 0, or −1: there is no such thing here, `ret_path` is "". */
+/* Where the group of the runner `pid` is, or would be. 0, or −1: there is no such thing here, `ret_path` is "". */
 int cgroup_find(pid_t pid, char ret_path[CGROUP_PATH_SIZE]);
 /* Makes it; the same results. */
 int cgroup_create(pid_t pid, char ret_path[CGROUP_PATH_SIZE]);

@@ -3,7 +3,7 @@
  * enables the controllers for the leaf's siblings:
  *
  *   clusterd.service/          delegated to the daemon; cgroup.subtree_control has cpu, memory and pids
- *     clusterd-daemon/         the daemon, the fork server, supervisors and shims
+ *     clusterd-daemon/         the daemon, the starter and the runners
  *     clusterd-aDEV-INODE/     one task
  *
  * The tree is flat on purpose. When systemd starts the service again while tasks still run, it must put the new daemon into

@@ -1,6 +1,6 @@
 /* The file that says how a command ended: three lines, of which the last one says that it is whole. */
 #include "process/launch.h"
-#include "process/supervisor_internal.h"
+#include "process/runner_internal.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -26,7 +26,7 @@ int exit_record_prepare(int place)
 	return file;
 }
 
-int exit_record_write(int place, int file, const struct supervised_exit *how)
+int exit_record_write(int place, int file, const struct runner_exit *how)
 {
 	char text[EXIT_RECORD_SIZE];
 	char line[sizeof how->text];
@@ -44,7 +44,7 @@ int exit_record_write(int place, int file, const struct supervised_exit *how)
 	return renameat(place, EXIT_RECORD_FRESH, place, EXIT_RECORD);
 }
 
-int supervised_write_exit(const char *directory, const struct supervised_exit *how, struct error *error)
+int supervised_write_exit(const char *directory, const struct runner_exit *how, struct error *error)
 {
 	int place = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	int file = place >= 0 ? exit_record_prepare(place) : -1;
@@ -59,9 +59,9 @@ int supervised_write_exit(const char *directory, const struct supervised_exit *h
 	return result;
 }
 
-static bool parse(const char *text, struct supervised_exit *ret_how)
+static bool parse(const char *text, struct runner_exit *ret_how)
 {
-	struct supervised_exit how = {0};
+	struct runner_exit how = {0};
 	int not_started = 0;
 	int out_of_memory = 0;
 	int at = 0;
@@ -86,7 +86,7 @@ static bool parse(const char *text, struct supervised_exit *ret_how)
 	return true;
 }
 
-int supervised_read_exit(const char *directory, struct supervised_exit *ret_how)
+int supervised_read_exit(const char *directory, struct runner_exit *ret_how)
 {
 	char text[EXIT_RECORD_SIZE + 1];
 	int place = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);

@@ -1,5 +1,5 @@
 /* The attributes that a process passes on to its children and that other processes can change, as `renice -p $PPID` does.
- * A shim or supervisor compares them after each command, and is not reused if they differ. Restoring them is no option,
+ * A runner compares them after each command, and is not reused if they differ. Restoring them is no option,
  * because a lowered hard limit or priority cannot be raised without privileges. */
 #ifndef CLUSTERD_PROCESS_INHERITED_H
 #define CLUSTERD_PROCESS_INHERITED_H

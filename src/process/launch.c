@@ -20,17 +20,6 @@
 #define AGAIN_MS 1000
 #define AGAIN_FOR_MS 60000
 
-static void set_limit(__rlimit_resource_t resource, uint64_t value)
-{
-	struct rlimit limit;
-	if (value == 0 || getrlimit(resource, &limit) != 0)
-		return;
-	if (limit.rlim_max == RLIM_INFINITY || limit.rlim_max > value)
-		limit.rlim_max = value;
-	limit.rlim_cur = limit.rlim_max;
-	setrlimit(resource, &limit);
-}
-
 static uint64_t files_before; /* they were raised; 0: they were not */
 
 void launch_raise_files(void)
@@ -48,13 +37,13 @@ uint64_t launch_files(void)
 	return files_before;
 }
 
-void launch_limit_files(pid_t pid, uint64_t files)
+void launch_limit_files(uint64_t files)
 {
 	struct rlimit limit;
-	if (files == 0 || prlimit(pid, RLIMIT_NOFILE, NULL, &limit) != 0)
+	if (files == 0 || getrlimit(RLIMIT_NOFILE, &limit) != 0)
 		return;
 	limit.rlim_cur = files;
-	prlimit(pid, RLIMIT_NOFILE, &limit, NULL);
+	setrlimit(RLIMIT_NOFILE, &limit);
 }
 
 static void join_cgroup(int entrance)
@@ -99,67 +88,64 @@ int launch_prepare(const struct launch *launch, pid_t parent)
 		if (launch->standard[i] >= 0 && dup2(launch->standard[i], i) < 0)
 			return errno;
 	}
-	set_limit(RLIMIT_AS, launch->address_space);
-	set_limit(RLIMIT_NOFILE, launch->open_files);
-	set_limit(RLIMIT_NPROC, launch->processes);
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);
 	return 0;
 }
 
-static int become_command(const struct launch *launch, pid_t parent)
-{
-	int failure = launch_prepare(launch, parent);
-	if (failure == 0 && launch->terminal)
-		failure = terminal_attach();
-	return failure != 0 ? failure : launch_execute(launch->argv, launch->env);
-}
-
 struct cloned {
 	struct launch launch;
-	pid_t parent;
-	bool began; /* this and `failure` are written by the new process */
-	int failure;
+	void (*run)(const struct launch *launch, void *context);
+	void *context;
+	bool began; /* The new process sets this. Linux may kill it at birth, in a cgroup that was once killed. */
 };
 
 static void run_cloned(void *context)
 {
 	struct cloned *cloned = context;
 	cloned->began = true;
-	cloned->failure = become_command(&cloned->launch, cloned->parent);
-	_exit(127);
+	cloned->run(&cloned->launch, cloned->context);
 }
 
-/* −1: nothing was executed, and the process has to join its cgroup by itself. */
-static pid_t start_in_cgroup(const struct launch *launch, pid_t parent, int *ret_failure)
+__attribute__((noinline)) pid_t launch_vfork(const struct launch *launch, void (*run)(const struct launch *launch, void *context),
+                                             void *context)
 {
-	struct cloned cloned = {.launch = *launch, .parent = parent};
+	struct cloned cloned = {*launch, run, context, false};
 	cloned.launch.cgroup_entrance = -1;
-	pid_t pid = launch_clone(launch->cgroup_entrance, run_cloned, &cloned);
-	if (pid > 0 && !cloned.began) { /* killed at birth */
+	pid_t pid = launch->cgroup_entrance >= 0 ? launch_clone(launch->cgroup_entrance, run_cloned, &cloned) : -1;
+	if (pid > 0 && cloned.began)
+		return pid;
+	if (pid > 0)
 		waitpid(pid, NULL, 0);
-		return -1;
-	}
-	*ret_failure = cloned.failure;
+	pid = vfork();
+	if (pid == 0)
+		run(launch, context);
 	return pid;
 }
 
-/* vfork: `failure` is written in shared memory. */
-__attribute__((noinline)) pid_t launch_start(const struct launch *launch, int *ret_failure)
+struct plain_start {
+	pid_t parent;
+	int failure; /* The new process sets this. */
+};
+
+static void become_command(const struct launch *launch, void *context)
 {
-	volatile int failure = 0;
+	struct plain_start *start = context;
+	start->failure = launch_prepare(launch, start->parent);
+	if (start->failure == 0 && launch->terminal)
+		start->failure = terminal_attach();
+	if (start->failure == 0)
+		start->failure = launch_execute(launch->argv, launch->env);
+	_exit(127);
+}
+
+pid_t launch_start(const struct launch *launch, int *ret_failure)
+{
 	if (launch->isolation != NULL)
 		return isolation_start(launch, ret_failure);
-	pid_t parent = getpid();
-	pid_t pid = launch->cgroup_entrance >= 0 ? start_in_cgroup(launch, parent, ret_failure) : -1;
-	if (pid > 0)
-		return pid;
-	pid = vfork();
-	if (pid == 0) {
-		failure = become_command(launch, parent);
-		_exit(127);
-	}
-	*ret_failure = pid < 0 ? errno : failure;
+	struct plain_start start = {getpid(), 0};
+	pid_t pid = launch_vfork(launch, become_command, &start);
+	*ret_failure = pid < 0 ? errno : start.failure;
 	return pid;
 }
 
@@ -167,6 +153,8 @@ void launch_describe_start(char *ret_text, size_t size, const struct launch *lau
 {
 	if (pid < 0)
 		launch_describe(ret_text, size, "a new process", NULL, failure);
+	else if (launch->directory != NULL && access(launch->directory, X_OK) != 0)
+		launch_describe(ret_text, size, launch->directory, NULL, errno);
 	else if (launch->isolation != NULL)
 		snprintf(ret_text, size, "%s", isolation_failure());
 	else

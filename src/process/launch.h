@@ -1,5 +1,4 @@
-/* What a shim (shim.c) and a supervisor (supervisor.c) have in common: how they start the one command that they are there for; and what is
- * to be thought of a start that failed. */
+/* How a runner (runner.h) starts its command; and what is to be thought of a start that failed. */
 #ifndef CLUSTERD_PROCESS_LAUNCH_H
 #define CLUSTERD_PROCESS_LAUNCH_H
 
@@ -19,9 +18,6 @@ struct launch {
 	const char *directory;  /* NULL: where the caller is */
 	int cgroup_entrance;    /* −1: none */
 	int standard[3];        /* what becomes descriptors 0, 1, 2, all above 2; −1: as it is */
-	uint64_t address_space; /* bytes; 0: as inherited, likewise the others */
-	uint64_t open_files;
-	uint64_t processes;
 	bool terminal; /* see process/terminal.h */
 	bool expendable; /* when memory runs out, the kernel kills its processes first */
 	const struct isolation_request *isolation; /* NULL: none */
@@ -35,8 +31,7 @@ bool launch_is_noexec(int place, const char *path);
  * programs that go through all descriptors they could have. */
 void launch_raise_files(void);
 uint64_t launch_files(void); /* the limit that it had; 0: it was not raised */
-/* The limit that can be raised again; 0: as it is. `pid` 0: of this process. */
-void launch_limit_files(pid_t pid, uint64_t files);
+void launch_limit_files(uint64_t files); /* This sets the soft limit of this process, unless `files` is 0. */
 /* Puts the signals of this process at their defaults, for the command. */
 void launch_reset_signals(void);
 /* Blocks SIGCHLD and those that ask to end, and gives a descriptor that tells of them (signalfd). −1 with errno. */
@@ -47,6 +42,9 @@ void launch_resume_on_input(int socket);
 /* Starts the command in a session of its own; it dies with the caller. The caller stands still until it executes. The pid, or −1;
  * `ret_failure` is errno's value when there is no process, or the one that there is (to be collected) could not execute; else 0. */
 pid_t launch_start(const struct launch *launch, int *ret_failure);
+/* Calls `run` in a new process that shares the caller's memory, and returns once that has executed a program or exited. `run` must
+ * not return, and makes only system calls. It gets the launch without its cgroup if it was born there. Returns -1 with errno set. */
+pid_t launch_vfork(const struct launch *launch, void (*run)(const struct launch *launch, void *context), void *context);
 /* As vfork, but the new process is born in the cgroup with this descriptor, and calls `run`, which must not return. −1: that is not
  * possible here, for whatever reason (launch_clone.c). */
 pid_t launch_clone(int cgroup, void (*run)(void *context), void *context);

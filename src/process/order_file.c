@@ -1,9 +1,10 @@
-/* The layout of an order: a head, the settings, room for the two lists of pointers, and then the directory, the
+/* The layout of an order: a head with the settings, room for the two lists of pointers, and then the directory, the
  * arguments and the variables, each with its NUL. The input, a path for stdout and an isolation request may follow.
  * The reader fills in the pointers, so it allocates nothing. */
 #include "process/order_file.h"
 
 #include "base/buffer.h"
+#include "process/runner_internal.h"
 #include "sandbox/isolation.h"
 
 #include <errno.h>
@@ -13,10 +14,10 @@
 #include <unistd.h>
 
 struct head {
-	uint64_t settings_size; /* rounded up to the alignment of a pointer */
-	uint64_t isolation;     /* the offset of the request; 0: there is none */
-	uint64_t stdout_path;   /* likewise */
-	uint64_t stdin_path;    /* likewise */
+	struct runner_settings settings;
+	uint64_t isolation;   /* the offset of the request; 0: there is none */
+	uint64_t stdout_path; /* likewise */
+	uint64_t stdin_path;  /* likewise */
 	uint64_t input_size;
 	uint64_t outputs_size; /* The list of outputs follows the input in the file. */
 	uint32_t argc;
@@ -48,7 +49,7 @@ static void append_zeros(struct buffer *buffer, size_t size)
 	buffer->size += size;
 }
 
-static int memory_file(const char *name, struct slice contents)
+int memory_file_write(const char *name, struct slice contents)
 {
 	int file = memfd_create(name, MFD_CLOEXEC);
 	ssize_t written = file >= 0 ? pwrite(file, contents.data, contents.size, 0) : -1;
@@ -65,7 +66,7 @@ int order_file_write(const struct order_contents *contents)
 {
 	struct buffer buffer = BUFFER_EMPTY;
 	struct head head = {
-		.settings_size = (contents->settings_size + sizeof(char *) - 1) / sizeof(char *) * sizeof(char *),
+		.settings = *contents->settings,
 		.input_size = contents->input.size,
 		.outputs_size = contents->outputs.size,
 		.argc = count_strings(contents->argv),
@@ -73,8 +74,7 @@ int order_file_write(const struct order_contents *contents)
 	};
 	size_t pointers = ((size_t)head.argc + head.envc + 2) * sizeof(char *);
 	buffer_append(&buffer, &head, sizeof head);
-	buffer_append(&buffer, contents->settings, contents->settings_size);
-	append_zeros(&buffer, (size_t)head.settings_size - contents->settings_size + pointers);
+	append_zeros(&buffer, pointers);
 	append_string(&buffer, contents->directory);
 	for (const char *const *word = contents->argv; *word != NULL; word++)
 		append_string(&buffer, *word);
@@ -86,21 +86,19 @@ int order_file_write(const struct order_contents *contents)
 	buffer_append_slice(&buffer, contents->outputs);
 	if (contents->stdin_path != NULL) {
 		head.stdin_path = buffer.size;
-		memcpy(buffer.data, &head, sizeof head);
 		append_string(&buffer, contents->stdin_path);
 	}
 	if (contents->stdout_path != NULL) {
 		head.stdout_path = buffer.size;
-		memcpy(buffer.data, &head, sizeof head);
 		append_string(&buffer, contents->stdout_path);
 	}
 	if (contents->isolation != NULL) {
 		append_zeros(&buffer, sizeof(char *) - buffer.size % sizeof(char *));
 		head.isolation = buffer.size;
-		memcpy(buffer.data, &head, sizeof head);
 		isolation_request_pack(contents->isolation, &buffer);
 	}
-	int file = memory_file("order", buffer_slice(&buffer));
+	memcpy(buffer.data, &head, sizeof head);
+	int file = memory_file_write("order", buffer_slice(&buffer));
 	int failure = errno;
 	buffer_finish(&buffer);
 	errno = failure;
@@ -111,7 +109,7 @@ int order_file_input(const struct order_file *order)
 {
 	if (order->stdin_path != NULL)
 		return open(order->stdin_path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-	return memory_file("input", order->input);
+	return memory_file_write("input", order->input);
 }
 
 /* Returns the address after the last string. */
@@ -133,14 +131,14 @@ bool order_file_open(int file, struct order_file *ret_order)
 	close(file);
 	if (head == MAP_FAILED)
 		return false;
-	char **argv = (char **)(head + 1) + head->settings_size / sizeof(char *);
+	char **argv = (char **)(head + 1);
 	char **env = argv + head->argc + 1;
 	char *directory = (char *)(env + head->envc + 1);
 	char *variables = point_at_strings(argv, head->argc, directory + strlen(directory) + 1);
 	const struct slice input = {point_at_strings(env, head->envc, variables), (size_t)head->input_size};
 	*ret_order = (struct order_file){.memory = head,
 	                                 .size = (size_t)size,
-	                                 .settings = head + 1,
+	                                 .settings = &head->settings,
 	                                 .directory = directory,
 	                                 .argv = argv,
 	                                 .env = env,

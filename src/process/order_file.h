@@ -1,4 +1,4 @@
-/* A command for a shim or a supervisor, as a file in memory whose descriptor is sent over a socket. A file has no size
+/* A command for a runner, as a file in memory whose descriptor is sent over a socket. A file has no size
  * limit that matters here, so the sender never blocks. The writer and the reader are always the same program. */
 #ifndef CLUSTERD_PROCESS_ORDER_FILE_H
 #define CLUSTERD_PROCESS_ORDER_FILE_H
@@ -10,10 +10,10 @@
 #include <stdint.h>
 
 struct isolation_request;
+struct runner_settings;
 
 struct order_contents {
-	const void *settings; /* a structure without pointers */
-	size_t settings_size;
+	const struct runner_settings *settings;
 	const char *directory;
 	const char *const *argv;
 	const char *first_variable; /* goes in front of `env`; may be NULL */
@@ -29,7 +29,7 @@ struct order_contents {
 struct order_file {
 	void *memory; /* NULL: closed */
 	size_t size;
-	const void *settings;
+	const struct runner_settings *settings;
 	const char *directory;
 	char *const *argv;
 	char *const *env;
@@ -41,7 +41,8 @@ struct order_file {
 	struct slice outputs;
 };
 
-/* Returns a descriptor that is closed on exec, or -1 with errno set. */
+/* These return a descriptor that is closed on exec, or -1 with errno set. */
+int memory_file_write(const char *name, struct slice contents);
 int order_file_write(const struct order_contents *contents);
 /* Closes `file` in any case. Returns false if there is no memory. */
 bool order_file_open(int file, struct order_file *ret_order);

@@ -18,8 +18,8 @@ int rights_send(int socket, const char *text, const int *descriptors, size_t cou
 	struct msghdr message = {.msg_iov = &data,
 	                         .msg_iovlen = 1,
 	                         .msg_control = &control,
-	                         .msg_controllen = CMSG_SPACE(count * sizeof(int))};
-	assert(count > 0 && count <= RIGHTS_MAX);
+	                         .msg_controllen = count > 0 ? CMSG_SPACE(count * sizeof(int)) : 0};
+	assert(count <= RIGHTS_MAX);
 	memset(&control, 0, sizeof control);
 	control.header.cmsg_level = SOL_SOCKET;
 	control.header.cmsg_type = SCM_RIGHTS;

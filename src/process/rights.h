@@ -7,7 +7,7 @@
 
 #define RIGHTS_MAX 4 /* descriptors of one message */
 
-/* `text`: not empty. 0, or an errno's value; never blocks. */
+/* `text`: not empty. `count` may be 0. 0, or an errno's value; never blocks. */
 int rights_send(int socket, const char *text, const int *descriptors, size_t count);
 /* A message with at most `count` descriptors, which are the caller's; −1 for each that has not come. As recvmsg. */
 ssize_t rights_receive(int socket, void *ret_text, size_t text_size, int *ret_descriptors, size_t count);

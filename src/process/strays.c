@@ -3,7 +3,7 @@
 #include "base/memory.h"
 #include "os/file.h"
 #include "process/cgroup.h"
-#include "process/supervisor_internal.h"
+#include "process/runner_internal.h"
 
 #include <dirent.h>
 #include <errno.h>

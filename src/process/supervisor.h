@@ -1,10 +1,5 @@
-/* A supervisor for each allocation: a small process (this very program) that starts the command, keeps its output, and writes down how it
- * ended. It outlives the daemon (INVARIANTS: allocations of jobs live on): the daemon finds it again by the allocation's directory. It is
- * a subreaper in a session of its own, and when the command has ended, it kills whatever is left below it; also where the command is ended
- * by a stop, or the supervisor is told to by a signal.
- *
- * Supervisors are forked from the starter, this program started once for each `struct supervisors`: a fork of something that small costs a
- * tenth of starting the program, nothing of it on the loop's thread, and what the program's libraries have set up is shared by them all.
+/* A task: a command whose runner (runner.h) keeps its output, and writes down how it ended. That runner is called its supervisor. It
+ * outlives the daemon (INVARIANTS: allocations of jobs live on): the daemon finds it again by the allocation's directory.
  *
  * The directory of an allocation:
  *   control             Unix socket, mode 0600, there from before the command starts until the directory is removed. Who can connect finds
@@ -21,29 +16,13 @@
 #ifndef CLUSTERD_PROCESS_SUPERVISOR_H
 #define CLUSTERD_PROCESS_SUPERVISOR_H
 
-#include "base/error.h"
 #include "base/slice.h"
-#include "base/time.h"
-#include "net/loop.h"
 #include "process/cgroup.h"
-#include "records/program_usage.h"
-
-#include <stdint.h>
+#include "process/runner.h"
 
 #define SUPERVISOR_MASKED_VARIABLE "stdout-masked" /* This file names a variable whose value was masked on stdout. */
 
-/* First in main(): when this process is to be the starter (and so the supervisors), does not return. */
-void supervisor_main(int argc, char **argv);
-
-/* Those of one loop, with their starter and a thread for what blocks. */
-struct supervisors;
 struct supervised;
-struct isolation_request;
-
-/* ERR_IO: the system gives no thread. */
-int supervisors_create(struct loop *loop, struct supervisors **ret_supervisors, struct error *error);
-/* All handles have been released. NULL is fine. */
-void supervisors_destroy(struct supervisors *supervisors);
 
 /* Standard input, output and error of a command whose output is not logged. */
 struct supervised_streams {
@@ -60,7 +39,7 @@ struct supervised_options {
 	const struct isolation_request *isolation; /* NULL: none. With its `entry_point`, `argv` may be empty. */
 	/* The last entries of `env` are secrets. Their values are masked in the output, and the task dumps no core. */
 	uint32_t secret_count;
-	const struct supervised_streams *streams; /* NULL: none. They must stay open until `started` or `ended`. */
+	const struct supervised_streams *streams; /* NULL: none. The caller still closes them. */
 	struct slice input; /* its standard input; empty: /dev/null */
 	const char *stdin_path; /* If this is not NULL, that file replaces `input`. */
 	const char *stdout_path; /* an existing file that receives its standard output; NULL: that is logged */
@@ -77,34 +56,19 @@ struct supervised_options {
 	uint32_t log_files; /* above 0 */
 };
 
-struct supervised_exit {
-	int code;           /* −1: it did not exit by itself */
-	int signal;         /* 0: none */
-	bool not_started;   /* `text` says why */
-	int failure;        /* If it was not started, this may be the errno value of the cause. */
-	bool refused;       /* not started, and no record says so: the machine could not give what that takes (ERR_BUSY of launch_error) */
-	bool out_of_memory; /* the kernel ended one of its processes for that (memory.events) */
-	bool lost; /* the supervisor is gone without a record (the machine was restarted, it was killed), or the deadline passed */
-	msec started_ms;  /* since 1970; 0: it was not, or not known */
-	msec ended_ms;    /* since 1970; 0: not known */
-	uint64_t dropped; /* bytes of output that the disk did not take */
-	char text[320];   /* for people; may be empty */
-	struct program_usage usage; /* a supervisor of release 0.7 has none */
-};
-
 struct supervised_handler {
 	/* `pid` is the command's. Also after supervised_adopt, when it runs: for `ran` milliseconds, whatever was done to the clock. */
 	void (*started)(void *context, int pid, msec started_ms, msec ran);
-	void (*ended)(void *context, const struct supervised_exit *how); /* once; the handle may be released in it */
+	void (*ended)(void *context, const struct runner_exit *how); /* once; the handle may be released in it */
 };
 
 /* Starts one; `started` or `ended` comes later, never from here. ERR_BUSY, as `refused`; ERR_IO; ERR_NO_SPACE. */
-int supervised_start(struct supervisors *supervisors, const struct supervised_options *options,
+int supervised_start(struct runners *runners, const struct supervised_options *options,
                      const struct supervised_handler *handler, void *context, struct supervised **ret_supervised,
                      struct error *error);
 /* Takes up one that an earlier life of the daemon has started, or was about to; `started` or `ended` comes soon. Where nothing was started
  * in this directory, nothing will be any more, and it is lost. */
-struct supervised *supervised_adopt(struct supervisors *supervisors, const char *directory, const struct supervised_handler *handler,
+struct supervised *supervised_adopt(struct runners *runners, const char *directory, const struct supervised_handler *handler,
                                     void *context);
 /* Its stop signal to all of its group, SIGKILL to everything below it after the grace; by the supervisor itself, so that a stop that was
  * begun goes on without the daemon. Again: nothing. */
@@ -124,8 +88,8 @@ bool supervised_was_out_of_memory(const struct supervised *supervised);
 void supervised_release(struct supervised *supervised);
 
 /* Puts the record of an end into a directory in which nothing was ever started, or nobody is left to do it. ERR_IO, ERR_NO_SPACE. */
-int supervised_write_exit(const char *directory, const struct supervised_exit *how, struct error *error);
+int supervised_write_exit(const char *directory, const struct runner_exit *how, struct error *error);
 /* ERR_NOT_FOUND: there is none, or none that is whole; ERR_BUSY, ERR_IO: nobody knows. */
-int supervised_read_exit(const char *directory, struct supervised_exit *ret_how);
+int supervised_read_exit(const char *directory, struct runner_exit *ret_how);
 
 #endif

@@ -1,6 +1,6 @@
 /* Output of a command, on its way from a pipe into files of a bounded size. Whatever the disk says, the pipe is emptied: a command is
  * never held up or ended because of its log. */
-#include "process/supervisor_internal.h"
+#include "process/runner_internal.h"
 
 #include "base/mask.h"
 #include "base/memory.h"
@@ -15,7 +15,7 @@
 
 static char chunk[32 << 10]; /* of all outputs: there is one thread */
 
-int output_open(struct output *output, struct output *times, bool standard_error, const struct supervisor_order *order)
+int output_open(struct output *output, struct output *times, bool standard_error, const struct runner_settings *order)
 {
 	int pair[2];
 	*output = (struct output){.pipe = -1, .file = -1, .log_size = order->log_size, .log_files = order->log_files};

@@ -24,7 +24,7 @@
 #define KNOWN_GROUPS_MAX 64
 
 /* Each new process would load the modules of the user database again, which costs more than all namespaces together. So
- * the processes that one shim starts share their last result for a moment. */
+ * the processes that one runner starts share their last result for a moment. */
 static struct known_account {
 	msec until; /* This is 0 while the rest is being written. */
 	char name[64];
@@ -175,7 +175,6 @@ void account_execute(struct isolated *isolated)
 {
 	const struct account *account = &isolated->account;
 	struct start_report report = {0};
-	host_make_plan(isolated);
 	hiding_enter(isolated);
 	if ((isolated->request.hiding == HIDING_ALL ? account_confine(account) : account_become(account)) != 0)
 		isolated_fail(isolated, errno, "cannot switch to user \"%s\"",
@@ -191,5 +190,5 @@ void account_execute(struct isolated *isolated)
 	report.failure = launch_execute(isolated->plan.argv, isolated->plan.env);
 	launch_describe(report.text, sizeof report.text, isolated->plan.argv[0], NULL, report.failure);
 	hiding_explain(isolated, &report);
-	_exit(write(isolated->report, &report, sizeof report) > 0 ? 127 : 126);
+	isolated_exit(isolated, &report);
 }

@@ -31,8 +31,8 @@ static _Noreturn void fail(const struct isolated *isolated, const char *action, 
 
 static bool is_covered(const struct isolated *isolated, const char *path)
 {
-	for (size_t i = 0; i < isolated->covers.count; i++) {
-		if (path_within(path, isolated->covers.all[i]))
+	for (size_t i = 0; i < isolated->cover_count; i++) {
+		if (path_within(path, isolated->covers[i]))
 			return true;
 	}
 	return false;
@@ -40,9 +40,9 @@ static bool is_covered(const struct isolated *isolated, const char *path)
 
 static void cover_directory(struct isolated *isolated, const char *path)
 {
-	if (mount("tmpfs", path, "tmpfs", COVER_FLAGS, "mode=0755,size=64k") != 0)
+	if (mount("tmpfs", path, "tmpfs", COVER_FLAGS, "mode=0755,size=1m") != 0)
 		fail(isolated, "hide", path);
-	words_add(&isolated->covers, path, NULL);
+	snprintf(isolated->covers[isolated->cover_count++], PATH_MAX, "%s", path);
 }
 
 /* A path within an earlier cover is missing by now. */
@@ -101,11 +101,11 @@ static void protect_program(const struct isolated *isolated)
 		fail(isolated, "protect the program", name);
 }
 
-static void arrange_mounts(struct isolated *isolated)
+static void arrange_mounts(struct isolated *isolated, const struct ssh_files *ssh)
 {
 	const struct isolation_request *request = &isolated->request;
 	size_t volume_count = request->hiding != HIDING_NONE ? request->volume_sources.count : 0;
-	int *volumes = arena_alloc(&isolated->arena, (volume_count + 1) * sizeof *volumes);
+	int *volumes = isolated->volumes;
 	for (size_t i = 0; i < volume_count; i++) {
 		if ((volumes[i] = open(request->volume_sources.all[i].data, O_PATH | O_DIRECTORY | O_CLOEXEC)) < 0)
 			fail(isolated, "open the volume", request->volume_sources.all[i].data);
@@ -114,13 +114,15 @@ static void arrange_mounts(struct isolated *isolated)
 		hide(isolated, request->hidden.all[i].data);
 	if (request->is_trial)
 		return;
+	if (isolated->cover_count != 0)
+		ssh_files_mount(ssh, isolated->covers[isolated->cover_count - 1]);
 	mount_again(isolated, ".", isolated->directory);
 	for (size_t i = 0; i < volume_count; i++)
 		mount_again(isolated, text_format(&isolated->arena, "/proc/self/fd/%d", volumes[i]),
 		            request->volume_sources.all[i].data);
 	/* Otherwise a file that the command writes there would be lost without an error. A cover may lie below a later one. */
-	for (size_t i = 0; i < isolated->covers.count; i++) {
-		const char *path = isolated->covers.all[i];
+	for (size_t i = 0; i < isolated->cover_count; i++) {
+		const char *path = isolated->covers[i];
 		if (mount(NULL, path, NULL, MS_REMOUNT | MS_BIND | MS_RDONLY | COVER_FLAGS, NULL) != 0 &&
 		    errno != ENOENT && errno != EINVAL)
 			fail(isolated, "protect the cover of", path);
@@ -133,20 +135,30 @@ static void arrange_mounts(struct isolated *isolated)
 
 /* ---- Namespaces ---- */
 
+void hiding_prepare(struct isolated *isolated)
+{
+	const struct isolation_request *request = &isolated->request;
+	size_t mounted_again = request->volume_sources.count + 1;
+	isolated->covers = arena_alloc(&isolated->arena, (request->hidden.count + mounted_again) * PATH_MAX);
+	isolated->volumes = arena_alloc(&isolated->arena, mounted_again * sizeof *isolated->volumes);
+}
+
 void hiding_enter(struct isolated *isolated)
 {
 	enum isolation_hiding hiding = isolated->request.hiding;
-	isolated->covers = (struct words){.arena = &isolated->arena};
+	struct ssh_files ssh = {};
 	if (hiding == HIDING_NONE &&
 	    (!isolated->account.switches || find_barrier(isolated, isolated->directory) == NULL))
 		return;
 	bool is_root = geteuid() == 0;
+	if (!is_root)
+		ssh_files_open(&ssh);
 	if (namespaces_enter(CLONE_NEWNS) != 0 || mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) != 0) {
 		isolated_fail(isolated, errno, "cannot create a mount namespace%s",
 		              is_root ? " (the daemon needs CAP_SYS_ADMIN)" : " in a user namespace");
 	}
 	mode_t mask = umask(0);
-	arrange_mounts(isolated);
+	arrange_mounts(isolated, &ssh);
 	umask(mask);
 	/* The mounts belong to the outer user namespace, so not even root in the new one can remove them. */
 	if (is_root && hiding == HIDING_ALL && (unshare(CLONE_NEWUSER) != 0 || !isolated_await_ids(isolated)))
@@ -194,9 +206,10 @@ static const char *remedy_for(struct isolated *isolated, const char *path)
 			return NULL;
 	}
 	for (size_t i = 0; i < hidden->count; i++) {
-		const char *name = hidden->all[i].data;
-		if (path_within(path,
-		                strcmp(strrchr(name, '/'), "/.") == 0 ? path_parent(&isolated->arena, name) : name))
+		struct slice name = hidden->all[i];
+		if (strcmp(strrchr(name.data, '/'), "/.") == 0)
+			name.size -= strlen("/.");
+		if (strncmp(path, name.data, name.size) == 0 && (path[name.size] == '/' || path[name.size] == '\0'))
 			return "it is private to the node; move it, or set `trusted`";
 	}
 	if (!isolated->account.switches || !(is_denied || is_covered(isolated, path)))
@@ -211,13 +224,18 @@ void hiding_warn_of_arguments(struct isolated *isolated)
 	if (isolated->request.hiding == HIDING_NONE || isolated->request.beside != 0)
 		return;
 	for (char *const *word = isolated->plan.argv + 1; *word != NULL; word++) {
-		char *rest = strchr(*word, '/') != NULL ? arena_string(&isolated->arena, slice_of(*word)) : NULL;
-		for (const char *path; (path = strsep(&rest, WORD_SEPARATORS)) != NULL;) {
-			const char *remedy = path[0] == '/' ? remedy_for(isolated, path) : NULL;
-			if (remedy != NULL) {
-				dprintf(STDERR_FILENO, "clusterd: the command names %.200s, but %s\n", path, remedy);
-				return;
-			}
+		for (const char *rest = *word; *(rest += strspn(rest, WORD_SEPARATORS)) != '\0';
+		     rest += strcspn(rest, WORD_SEPARATORS)) {
+			char path[PATH_MAX], line[512];
+			if (rest[0] != '/')
+				continue;
+			snprintf(path, sizeof path, "%.*s", (int)strcspn(rest, WORD_SEPARATORS), rest);
+			const char *remedy = remedy_for(isolated, path);
+			if (remedy == NULL)
+				continue;
+			snprintf(line, sizeof line, "clusterd: the command names %.200s, but %.250s\n", path, remedy);
+			file_write_all(STDERR_FILENO, slice_of(line));
+			return;
 		}
 	}
 }

@@ -1,10 +1,13 @@
-/* Private to sandbox. All of this runs in short-lived processes that end with exec or _exit, so descriptors
- * are not closed on errors and memory comes from one arena. */
+/* Private to sandbox. Most of this runs in short-lived processes that end with exec or _exit, so descriptors
+ * are not closed on errors and memory comes from one arena. The process of an ordinary command shares the memory of its
+ * runner (start.c), so nothing on its path may allocate. */
 #ifndef CLUSTERD_SANDBOX_INTERNAL_H
 #define CLUSTERD_SANDBOX_INTERNAL_H
 
 #include "sandbox/layers.h"
 #include "sandbox/plan.h"
+
+#include <limits.h>
 
 #define NOBODY_ID 65534
 
@@ -32,13 +35,17 @@ struct isolated {
 	bool defers_profile; /* bwrap starts without its AppArmor profile; see bwrap.c */
 	const char *runtime; /* NULL: the back end is bwrap */
 	pid_t parent;
-	struct words covers; /* These directories are covered for a command without a sandbox. */
-	int report;          /* a socket to the parent, which takes a struct start_report; closing it means success */
+	char (*covers)[PATH_MAX]; /* These directories are covered for a command without a sandbox. */
+	size_t cover_count;
+	int *volumes; /* This has room for a descriptor of each volume. */
+	/* This socket to the parent takes a struct start_report, and closing it means success. It is -1 if the memory is shared. */
+	int report;
 	struct arena arena;
 };
 
 /* ---- start.c ---- */
 
+[[noreturn]] void isolated_exit(const struct isolated *isolated, const struct start_report *report);
 /* Reports why the command cannot be isolated, and exits. `failure` is an errno value that is added to the text, or 0. */
 _Noreturn void isolated_fail(const struct isolated *isolated, int failure, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
@@ -68,6 +75,8 @@ _Noreturn void account_execute(struct isolated *isolated);
 
 /* ---- hiding.c ---- */
 
+/* The parent calls this, to allocate all that hiding_enter needs. */
+void hiding_prepare(struct isolated *isolated);
 /* Enters the namespaces that `request.hiding` or the account needs. The process keeps its privileges. */
 void hiding_enter(struct isolated *isolated);
 /* Maps all ids in the user namespace of that process to themselves. Returns 0 or an errno value. */
@@ -76,6 +85,19 @@ int hiding_map_ids(pid_t pid);
 void hiding_warn_of_arguments(struct isolated *isolated);
 #define OTHER_UID_FORMAT "user \"%s\" has the uid %u there, but the tokens and jobs of that name belong to the uid %u"
 void hiding_explain(struct isolated *isolated, struct start_report *report);
+
+/* ---- ssh_files.c ---- */
+
+/* These are descriptors of the files that the site's configuration of ssh includes. */
+struct ssh_files {
+	int all[64];
+	size_t count;
+};
+
+/* Call this outside the user namespace, where the true owners of the files are visible. */
+void ssh_files_open(struct ssh_files *files);
+/* Covers each file with a read-only copy. It makes the copies in `scratch`, and leaves nothing there. */
+void ssh_files_mount(const struct ssh_files *files, const char *scratch);
 
 /* ---- personal.c ---- */
 

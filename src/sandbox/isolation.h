@@ -1,8 +1,8 @@
 /* Runs a command as another user, with the node's files hidden, in a bubblewrap sandbox, or under an OCI runtime.
  *
- * The request travels in the order file of a shim or supervisor, whose launch_start calls isolation_start. The new
- * process derives a launch plan from it (plan.h). Nothing that can block, such as looking up a
- * user or a path, happens in the daemon. docs/internals/execution.md describes the processes involved. */
+ * The request travels in the order file of a runner, whose launch_start calls isolation_start. Nothing that can block, such
+ * as looking up a user or a path, happens in the daemon or the runner.
+ * docs/internals/execution.md describes the processes involved. */
 #ifndef CLUSTERD_SANDBOX_ISOLATION_H
 #define CLUSTERD_SANDBOX_ISOLATION_H
 

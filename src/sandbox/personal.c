@@ -36,7 +36,7 @@ static _Noreturn __attribute__((format(printf, 3, 4))) void fail(const struct is
 	snprintf(report.text, sizeof report.text, "could not start on node %s: %s%s%s",
 	         isolated->request.person.node.data, buffer_string(&text), failure != 0 ? ": " : "",
 	         failure != 0 ? strerror(failure) : "");
-	_exit(write(isolated->report, &report, sizeof report) > 0 ? 127 : 126);
+	isolated_exit(isolated, &report);
 }
 
 /* Returns the owner's home directory. */

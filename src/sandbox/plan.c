@@ -59,33 +59,47 @@ static void add_default(struct words *env, const char *variable)
 	words_add(env, variable, NULL);
 }
 
+char *const *plan_host_environment(const struct isolation_request *request, char *const *env, struct arena *arena)
+{
+	size_t count = 0;
+	while (env[count] != NULL)
+		count++;
+	struct words kept = {arena, arena_alloc(arena, (count + 1) * sizeof *env), 0, count + 1};
+	for (; *env != NULL; env++) {
+		if (!starts_with(*env, ISOLATION_TEMPLATE_SECRET))
+			kept.all[kept.count++] = *env;
+	}
+	if (request->user.size != 0) {
+		add_default(&kept, text_format(arena, "USER=%s", request->user.data));
+		add_default(&kept, text_format(arena, "LOGNAME=%s", request->user.data));
+	}
+	return kept.all;
+}
+
 static char *const *plan_environment(const struct plan_input *input)
 {
 	struct arena *arena = input->view->arena;
 	const struct image_config *image = input->image;
 	struct words env = {.arena = arena};
+	if (image == NULL)
+		return plan_host_environment(input->request, input->env, arena);
 	for (char *const *variable = input->env; *variable != NULL; variable++) {
 		if (!starts_with(*variable, ISOLATION_TEMPLATE_SECRET) &&
-		    (image == NULL || !starts_with(*variable, ISOLATION_IMAGE_SECRET "=")))
+		    !starts_with(*variable, ISOLATION_IMAGE_SECRET "="))
 			words_add(&env, *variable, NULL);
 	}
-	if (image != NULL) {
-		for (size_t i = image->env.count; i > 0; i--)
-			add_default(&env, image->env.all[i - 1]);
-		add_default(&env, DEFAULT_PATH);
-		add_default(&env, text_format(arena, "HOME=%s", image->home));
-		/* Some servers listen on this name alone. Only in a cluster network do their clients arrive there. */
-		if (input->request->allocation != 0)
-			add_default(&env, text_format(arena, "HOSTNAME=%s", input->request->host_name.data));
-		for (size_t i = 0; i < env.count; i++) {
-			if (strcmp(env.all[i], "HOME=") == 0)
-				env.all[i] = text_format(arena, "HOME=%s", image->home);
-		}
-	} else if (input->request->user.size != 0) {
-		add_default(&env, text_format(arena, "USER=%s", input->account->name));
-		add_default(&env, text_format(arena, "LOGNAME=%s", input->account->name));
+	for (size_t i = image->env.count; i > 0; i--)
+		add_default(&env, image->env.all[i - 1]);
+	add_default(&env, DEFAULT_PATH);
+	add_default(&env, text_format(arena, "HOME=%s", image->home));
+	/* Some servers listen on this name alone. Only in a cluster network do their clients arrive there. */
+	if (input->request->allocation != 0)
+		add_default(&env, text_format(arena, "HOSTNAME=%s", input->request->host_name.data));
+	for (size_t i = 0; i < env.count; i++) {
+		if (strcmp(env.all[i], "HOME=") == 0)
+			env.all[i] = text_format(arena, "HOME=%s", image->home);
 	}
-	return env.count != 0 ? env.all : arena_alloc(arena, sizeof *env.all);
+	return env.all;
 }
 
 /* Takes "SIGQUIT", "QUIT", "3" or "SIGRTMIN+3". Returns 0 for anything else. */

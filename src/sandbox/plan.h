@@ -91,6 +91,8 @@ struct plan_failure {
 
 /* The plan is in the view's arena. It has mounts only for a new sandbox. Returns false if the command must not run. */
 bool plan_make(const struct plan_input *input, struct launch_plan *ret_plan, struct plan_failure *ret_failure);
+/* Returns the environment of a command without an image. The variables themselves are not copied. */
+char *const *plan_host_environment(const struct isolation_request *request, char *const *env, struct arena *arena);
 /* Only judges the paths of the host that the request declares. */
 void plan_check_paths(const struct isolation_request *request, const struct file_view *view,
                       struct plan_failure *failure);

@@ -95,8 +95,11 @@ static void tell_of_full_disk(const char *socket)
 		unsigned long long room = room_bytes(&disk);
 		bool no_files = room_lacks_files(&disk);
 		if (room < ROOM_RESERVE_BYTES || no_files)
-			fprintf(stderr, "The disk is nearly full (%llu MiB free in %s%s). A node that cannot write stays down until "
-			                "disk space is freed.\n", room >> 20, directory, no_files ? ", but no free inodes" : "");
+			fprintf(stderr,
+			        "The disk is nearly full (%llu MiB free in %s%s). A node that cannot write stays down "
+			        "until "
+			        "disk space is freed.\n",
+			        room >> 20, directory, no_files ? ", but no free inodes" : "");
 	}
 	mem_free(path);
 }
@@ -115,13 +118,16 @@ int need_client(struct context *context)
 		return EXIT_USAGE;
 	if (context->context_name != NULL)
 		return FAIL_WITH(context->error.code == ERR_DENIED ? code : EXIT_UNREACHABLE,
-		                "the context %s applies; context set changes its addresses and token", context->context_name);
+		                 "the context %s applies; context set changes its addresses and token",
+		                 context->context_name);
 	if (context->error.code == ERR_DENIED) {
 		if (context->error.reason == REASON_WRONG_TOKEN)
-			fprintf(stderr, "An administrator can check it with `clusterctl token list`, and replace it with "
-			                "`clusterctl token create`.\n");
+			fprintf(stderr,
+			        "An administrator can check it with `clusterctl token list`, and replace it with "
+			        "`clusterctl token create`.\n");
 		else if (context->error.reason == REASON_NO_TOKEN)
-			fprintf(stderr, "TCP connections require the cluster's token, which every node stores in DIR/token. Pass it with "
+			fprintf(stderr, "TCP connections require the cluster's token, which every node stores in "
+			                "DIR/token. Pass it with "
 			                "--token-file FILE or CLUSTERD_TOKEN.\n");
 		return code;
 	}
@@ -129,7 +135,8 @@ int need_client(struct context *context)
 		return EXIT_UNREACHABLE;
 	if (address_is_file(context->address))
 		tell_of_full_disk(context->address);
-	fprintf(stderr, "Is clusterd running? Specify the node with --data-dir DIR, --address HOST:PORT or CLUSTERD_ADDRESS.\n");
+	fprintf(stderr, "Is clusterd running? Specify the node with --data-dir DIR, --address HOST:PORT or "
+	                "CLUSTERD_ADDRESS.\n");
 	return EXIT_UNREACHABLE;
 }
 
@@ -157,7 +164,8 @@ static const struct flag *flag_find(const struct flag *flags, const char *word, 
 {
 	for (; flags->name != NULL; flags++) {
 		if ((strlen(flags->name) == length && strncmp(flags->name, word, length) == 0) ||
-		    (flags->letter != NULL && strlen(flags->letter) == length && strncmp(flags->letter, word, length) == 0))
+		    (flags->letter != NULL && strlen(flags->letter) == length &&
+		     strncmp(flags->letter, word, length) == 0))
 			return flags;
 	}
 	return NULL;
@@ -192,10 +200,12 @@ static int take_flag(struct typed *typed, char **argv, int *at)
 		/* Compose's --timeout has no unit, and ours has one. Compose also takes -t0 and -t=0. */
 		bool is_grace = slice_is((struct slice){word, length}, "--timeout") && value != NULL &&
 		                value[strspn(value, "0123456789")] == '\0';
-		flag = is_grace ? flag_find(table, "--stop-timeout", strlen("--stop-timeout")) : flag_find(table, word, 2);
+		flag = is_grace ? flag_find(table, "--stop-timeout", strlen("--stop-timeout"))
+		                : flag_find(table, word, 2);
 		equals = flag == NULL || is_grace ? equals : word + 1 + (word[2] == '=');
 		if (flag == NULL && (is_grace || flag_find(global_flags, word, length) == NULL) &&
-		    (compose_refuse("", slice_of(verb)) || compose_refuse(verb, (struct slice){word, word[1] == '-' ? length : 2})))
+		    (compose_refuse("", slice_of(verb)) ||
+		     compose_refuse(verb, (struct slice){word, word[1] == '-' ? length : 2})))
 			return EXIT_USAGE;
 	}
 	if (flag == NULL && typed->word_count > 0 && flag_find(global_flags, word, length) == NULL) {
@@ -304,13 +314,17 @@ static int read_words(int argc, char **argv, struct typed *typed)
 		}
 		/* What follows may be a program's options, which must not be taken for ours. */
 		if (command != NULL && runs_program(command) && is_full && word[0] != '-') {
-			fprintf(stderr, "clusterctl: unexpected argument \"%s\"; put -- before what is meant for the program\n", word);
+			fprintf(stderr,
+			        "clusterctl: unexpected argument \"%s\"; put -- before what is meant for the program\n",
+			        word);
 			print_command_usage(command);
 			return EXIT_USAGE;
 		}
-		if (command != NULL && runs_program(command) && typed->word_count > taken && strcmp(word, "--version") == 0)
-			print_error("warning: --version is clusterctl's own option, so nothing runs; put -- before what is "
-			            "meant for the program");
+		if (command != NULL && runs_program(command) && typed->word_count > taken &&
+		    strcmp(word, "--version") == 0)
+			print_error(
+				"warning: --version is clusterctl's own option, so nothing runs; put -- before what is "
+				"meant for the program");
 		if (command != NULL && typed->word_count == taken && verb_of(command, "workflow") != NULL &&
 		    strncmp(command->usage, "ID", 2) == 0 && is_among(word, "--workflow-id,-w") &&
 		    flag_find(command->flags, word, strlen(word)) == NULL)
@@ -373,7 +387,8 @@ static int read_globals(const struct typed *typed, struct context *context)
 	if (timeout != NULL) {
 		context->timeout_given = true;
 		if (parser_duration(slice_of(timeout), &context->timeout) != 0) {
-			fprintf(stderr, "clusterctl: --timeout must be a duration such as 500ms or 30s, not \"%s\"\n", timeout);
+			fprintf(stderr, "clusterctl: --timeout must be a duration such as 500ms or 30s, not \"%s\"\n",
+			        timeout);
 			return EXIT_USAGE;
 		}
 	}
@@ -410,7 +425,8 @@ static int run_command(const struct command_line *command, struct typed *typed, 
 	bool too_many = command->values_max >= 0 && arguments.value_count > command->values_max;
 	if (arguments.value_count < command->values_min || too_many) {
 		if (too_many)
-			fprintf(stderr, "clusterctl: unexpected argument \"%s\"\n", arguments.values[command->values_max]);
+			fprintf(stderr, "clusterctl: unexpected argument \"%s\"\n",
+			        arguments.values[command->values_max]);
 		print_command_usage(command);
 		hint_for_arguments(command, too_many);
 		return EXIT_USAGE;
@@ -459,7 +475,8 @@ static int run(int argc, char **argv)
 	if (code != 0)
 		return code;
 	take_help_word(&typed);
-	if (global_value(&typed, "--version") != NULL || (typed.word_count == 1 && strcmp(typed.words[0], "version") == 0)) {
+	if (global_value(&typed, "--version") != NULL ||
+	    (typed.word_count == 1 && strcmp(typed.words[0], "version") == 0)) {
 		puts("clusterctl " CLUSTERD_VERSION);
 		return 0;
 	}
@@ -468,7 +485,8 @@ static int run(int argc, char **argv)
 		return global_value(&typed, "--help") != NULL ? EXIT_DONE : EXIT_USAGE;
 	}
 	const struct command_line *command = find_command(typed.words, typed.word_count, &taken);
-	if (command == NULL && global_value(&typed, "--help") != NULL && typed.word_count == 1 && noun_named(typed.words[0]) != NULL) {
+	if (command == NULL && global_value(&typed, "--help") != NULL && typed.word_count == 1 &&
+	    noun_named(typed.words[0]) != NULL) {
 		print_noun_help(noun_named(typed.words[0]));
 		return EXIT_DONE;
 	}
@@ -498,13 +516,14 @@ static int end_output(int code)
 	errno = 0;
 	if ((fflush(stdout) == 0 && !ferror(stdout)) || !output_is_read())
 		return code;
-	fprintf(stderr, "clusterctl: cannot write all output%s%s\n", errno != 0 ? ": " : "", errno != 0 ? strerror(errno) : "");
+	fprintf(stderr, "clusterctl: cannot write all output%s%s\n", errno != 0 ? ": " : "",
+	        errno != 0 ? strerror(errno) : "");
 	return code != EXIT_DONE ? code : EXIT_FAILED;
 }
 
 int main(int argc, char **argv)
 {
-	child_shim_main(argc, argv);
+	runners_main(argc, argv);
 	safe_streams_install();
 	typed_command_keep(argc, argv);
 	int code;

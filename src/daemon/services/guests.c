@@ -53,7 +53,7 @@ struct guest {
 	int terminal;               /* the socket while it is opening, and then the descriptor of `out.stream` */
 	bool in_image;
 	bool exited;
-	struct child_exit how;
+	struct runner_exit how;
 	msec heard;
 	UT_hash_handle hh;
 };
@@ -64,7 +64,7 @@ struct guests {
 	struct shared_pool pool;
 	guests_answer *answer;
 	void *context;
-	struct children *children;
+	struct runners *runners;
 	struct loop_timer *sweep;
 	struct guest *all;
 };
@@ -147,7 +147,7 @@ static void resize(const struct guest *guest, const Clusterd__Wire__ExecTerminal
 	terminal_resize(guest->terminal, (uint16_t)terminal->rows, (uint16_t)terminal->columns);
 }
 
-static void child_has_exited(void *context, const struct child_exit *how)
+static void child_has_exited(void *context, const struct runner_exit *how)
 {
 	struct guest *guest = context;
 	guest->exited = true;
@@ -358,7 +358,7 @@ static int start(struct guest *guest, const Clusterd__Wire__BeginExec *body, con
 		isolation.cgroup = slice_of(grouped ? group : "");
 		if (isolation.beside != 0)
 			options.isolation = &isolation;
-		code = child_start(guests->children, &options, child_has_exited, guest, descriptors, &guest->child, error);
+		code = child_start(guests->runners, &options, child_has_exited, guest, descriptors, &guest->child, error);
 	}
 	if (code == 0)
 		connect_command(guest, body->terminal, descriptors);
@@ -586,7 +586,7 @@ int guests_create(struct loop *loop, struct allocations *allocations, guests_ans
 	guests->answer = answer_call;
 	guests->context = context;
 	guests->sweep = loop_timer_create(loop, on_sweep, guests);
-	int code = children_create(loop, &guests->children, error);
+	int code = runners_open(loop, &guests->runners, error);
 	if (code != 0) {
 		guests_destroy(guests);
 		return code;
@@ -601,7 +601,7 @@ void guests_destroy(struct guests *guests)
 		return;
 	while (guests->all != NULL)
 		guest_destroy(guests->all);
-	children_destroy(guests->children);
+	runners_close(guests->runners);
 	loop_timer_destroy(guests->sweep);
 	mem_free(guests);
 }

@@ -62,7 +62,7 @@ struct pool;
 
 struct executor {
 	struct loop *loop;
-	struct children *children;
+	struct runners *runners;
 	struct executor_options options; /* defaults filled in; not its strings */
 	char *node_name;
 	char *lineage; /* NULL: unknown */

@@ -52,7 +52,7 @@ static void log_printed(struct exec_call *call)
 	buffer_finish(&call->printed);
 }
 
-static void describe_failure(const struct exec_call *call, const struct child_exit *how, struct buffer *message)
+static void describe_failure(const struct exec_call *call, const struct runner_exit *how, struct buffer *message)
 {
 	if (call->too_much) {
 		buffer_append_string(message, "printed more than ");
@@ -104,7 +104,7 @@ static bool add_outputs(struct exec_call *call, struct buffer *scratch, struct s
 }
 
 /* False: the call lives on while the files of its result are collected. */
-static bool tell_result(struct exec_call *call, const struct child_exit *how)
+static bool tell_result(struct exec_call *call, const struct runner_exit *how)
 {
 	bool told = true;
 	struct buffer scratch = BUFFER_EMPTY;
@@ -167,7 +167,7 @@ static void wait_again(struct exec_call *call, msec again)
 	executor_wake_by(executor, again);
 }
 
-static void on_ended(void *context, const struct child_exit *how)
+static void on_ended(void *context, const struct runner_exit *how)
 {
 	struct exec_call *call = context;
 	struct executor *executor = call->call.executor;
@@ -304,7 +304,7 @@ static int execute(struct exec_call *call, struct error *error)
 		options.no_core_dumps = call->call.secrets != NULL;
 		options.expendable = true;
 		options.directory = call->call.directory;
-		result = piped_start(executor->loop, executor->children, &options, executor->options.stderr_max,
+		result = piped_start(executor->loop, executor->runners, &options, executor->options.stderr_max,
 		                     &handler, call, &call->child, error);
 	}
 	if (result == 0) {

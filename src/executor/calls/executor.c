@@ -245,9 +245,9 @@ int executor_create(struct loop *loop, const struct executor_options *options, c
 {
 	struct workdirs *workdirs = NULL;
 	struct step_logs *logs = NULL;
-	struct children *children;
+	struct runners *runners;
 	assert(handler->finished != NULL && handler->fetch != NULL);
-	int result = children_create(loop, &children, error);
+	int result = runners_open(loop, &runners, error);
 	if (result != 0)
 		return result;
 	result = workdirs_create(loop, options->directory, &workdirs, error);
@@ -256,7 +256,7 @@ int executor_create(struct loop *loop, const struct executor_options *options, c
 		                          options->failed_kept_size, &logs, error);
 	if (result != 0) {
 		workdirs_destroy(workdirs);
-		children_destroy(children);
+		runners_close(runners);
 		return result;
 	}
 	struct executor *executor = mem_zero(sizeof *executor);
@@ -269,7 +269,7 @@ int executor_create(struct loop *loop, const struct executor_options *options, c
 	executor->handler = *handler;
 	executor->context = context;
 	executor->workdirs = workdirs;
-	executor->children = children;
+	executor->runners = runners;
 	executor->logs = logs;
 	executor->attachments = attachments_create(workdirs_cache(workdirs), handler->fetch, context);
 	call_clocks_init(executor);
@@ -308,7 +308,7 @@ void executor_destroy(struct executor *executor)
 	loop_timer_destroy(executor->wake);
 	loop_timer_destroy(executor->marking);
 	attachments_destroy(executor->attachments);
-	children_destroy(executor->children);
+	runners_close(executor->runners);
 	step_logs_destroy(executor->logs);
 	workdirs_destroy(executor->workdirs);
 	buffer_finish(&executor->scratch);

@@ -201,7 +201,7 @@ void output_stderr(struct buffer *out, struct slice complaints)
 	buffer_finish(&plain);
 }
 
-void output_exit(struct buffer *out, const struct child_exit *how, struct slice complaints)
+void output_exit(struct buffer *out, const struct runner_exit *how, struct slice complaints)
 {
 	if (how->not_started) {
 		output_plain(out, slice_of(how->text));

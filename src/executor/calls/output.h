@@ -23,6 +23,6 @@ void output_plain(struct buffer *out, struct slice bytes);
 /* "1 MiB", "4 KiB", "100 bytes". */
 void output_size(struct buffer *out, uint64_t bytes);
 /* Appends "exit code 3: <the end of stderr>", "ended by SIGKILL: …"; what could not be executed in its own words. */
-void output_exit(struct buffer *out, const struct child_exit *how, struct slice complaints);
+void output_exit(struct buffer *out, const struct runner_exit *how, struct slice complaints);
 
 #endif

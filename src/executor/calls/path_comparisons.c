@@ -68,7 +68,7 @@ static void on_printed(void *context, struct buffer *input)
 	buffer_clear(input);
 }
 
-static void on_ended(void *context, const struct child_exit *how)
+static void on_ended(void *context, const struct runner_exit *how)
 {
 	struct path_comparison *comparison = context;
 	finish(comparison, !how->not_started && how->code == 0,
@@ -106,7 +106,7 @@ static int start(struct path_comparison *comparison, struct error *error)
 		.stdin_path = "/dev/null",
 		.isolation = isolation};
 	if (code == 0)
-		code = piped_start(executor->loop, executor->children, &options, executor->options.stderr_max, &handler,
+		code = piped_start(executor->loop, executor->runners, &options, executor->options.stderr_max, &handler,
 		                   comparison, &comparison->child, error);
 	arena_finish(&arena);
 	return code;

@@ -26,7 +26,7 @@ struct piped {
 	struct buffer masked_output;
 	const struct piped_handler *handler;
 	void *context;
-	struct child_exit how;
+	struct runner_exit how;
 	bool exited;
 	bool told;
 };
@@ -173,7 +173,7 @@ static void on_patience_over(void *context)
 	tell_when_over(piped);
 }
 
-static void on_exited(void *context, const struct child_exit *how)
+static void on_exited(void *context, const struct runner_exit *how)
 {
 	struct piped *piped = context;
 	piped->exited = true;
@@ -190,12 +190,12 @@ static void on_exited(void *context, const struct child_exit *how)
 
 /* ---- The door ---- */
 
-int piped_start(struct loop *loop, struct children *children, const struct child_options *options, uint32_t complaints_max,
+int piped_start(struct loop *loop, struct runners *runners, const struct child_options *options, uint32_t complaints_max,
                 const struct piped_handler *handler, void *context, struct piped **ret_piped, struct error *error)
 {
 	int descriptors[3];
 	struct piped *piped = mem_zero(sizeof *piped);
-	int result = child_start(children, options, on_exited, piped, descriptors, &piped->child, error);
+	int result = child_start(runners, options, on_exited, piped, descriptors, &piped->child, error);
 	if (result != 0) {
 		mem_free(piped);
 		return result;

@@ -18,11 +18,11 @@ struct piped_handler {
 	void (*drained)(void *context);
 	/* Called once: it has ended, what it left behind is gone, all that it printed has been shown. Destroy it here
 	 * or later; in the other calls it must not be destroyed. */
-	void (*ended)(void *context, const struct child_exit *how);
+	void (*ended)(void *context, const struct runner_exit *how);
 };
 
 /* Errors as child_start. */
-int piped_start(struct loop *loop, struct children *children, const struct child_options *options, uint32_t complaints_max,
+int piped_start(struct loop *loop, struct runners *runners, const struct child_options *options, uint32_t complaints_max,
                 const struct piped_handler *handler, void *context, struct piped **ret_piped, struct error *error);
 /* Masks stderr, and optionally stdout, before the handler or piped_complaints sees it. Call it right after piped_start.
  * A NULL mask does nothing. */

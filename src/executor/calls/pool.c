@@ -220,7 +220,7 @@ void pool_pump(struct pool *pool)
 
 /* ---- Their end ---- */
 
-static void describe_end(const struct pool_child *child, const struct child_exit *how, struct buffer *message)
+static void describe_end(const struct pool_child *child, const struct runner_exit *how, struct buffer *message)
 {
 	if (child->breach != NULL) {
 		buffer_format(message, "the pool child was killed because it %s", child->breach);
@@ -266,7 +266,7 @@ static void fail_calls(struct pool_child *child, struct slice message)
 	}
 }
 
-void pool_child_gone(struct pool_child *child, const struct child_exit *how)
+void pool_child_gone(struct pool_child *child, const struct runner_exit *how)
 {
 	struct pool *pool = child->pool;
 	struct buffer message = BUFFER_EMPTY;

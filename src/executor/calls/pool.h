@@ -99,6 +99,6 @@ msec pool_queue_tick(struct pool *pool, msec now);
 /* ---- pool.c, for pool_child.c ---- */
 
 void pool_pump(struct pool *pool); /* there may be room in a child */
-void pool_child_gone(struct pool_child *child, const struct child_exit *how);
+void pool_child_gone(struct pool_child *child, const struct runner_exit *how);
 
 #endif

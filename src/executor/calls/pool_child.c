@@ -429,7 +429,7 @@ static void on_drained(void *context)
 	pool_pump(child->pool);
 }
 
-static void on_ended(void *context, const struct child_exit *how)
+static void on_ended(void *context, const struct runner_exit *how)
 {
 	pool_child_gone(context, how); /* destroys it */
 }
@@ -473,7 +473,7 @@ static int execute(struct pool_child *child, struct error *error)
 			                        &arena, error);
 		options.env = secret_values_environment(child->secrets, options.env, &arena);
 		if (result == 0)
-			result = piped_start(executor->loop, executor->children, &options, executor->options.stderr_max,
+			result = piped_start(executor->loop, executor->runners, &options, executor->options.stderr_max,
 			                     &handler, child, &child->piped, error);
 	}
 	if (result == 0 && child->secrets != NULL) {

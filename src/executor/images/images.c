@@ -68,7 +68,7 @@ struct images {
 	struct images_options options;
 	char *directory;
 	struct workdirs *workdirs; /* these two have threads, so they are only created when needed */
-	struct children *children;
+	struct runners *runners;
 	struct loop_timer *turn;
 	struct loop_timer *review;
 	TAILQ_HEAD(, pull) pulls;
@@ -219,7 +219,7 @@ static void end_step(struct pull *pull)
 	}
 }
 
-static void on_ended(void *context, const struct child_exit *how)
+static void on_ended(void *context, const struct runner_exit *how)
 {
 	struct pull *pull = context;
 	struct buffer cause = BUFFER_EMPTY;
@@ -342,7 +342,7 @@ static void start_child(struct pull *pull)
 	                                              images_path(images, &pull->image, &pull->arena).data};
 	const struct child_options options = {
 		.argv = argv, .env = environment_of(pull, &mask), .directory = pull->directory, .no_core_dumps = true};
-	int code = piped_start(images->loop, images->children, &options, COMPLAINT_SIZE, &handler, pull, &pull->child,
+	int code = piped_start(images->loop, images->runners, &options, COMPLAINT_SIZE, &handler, pull, &pull->child,
 	                       &error);
 	if (code == 0)
 		piped_mask(pull->child, mask, false);
@@ -412,8 +412,8 @@ static void start(struct pull *pull)
 	pool_claim_resize(&pull->claim, 1);
 	pull->logged = loop_now(images->loop);
 	int code = open_directory(images, &error);
-	if (code == 0 && images->children == NULL)
-		code = children_create(images->loop, &images->children, &error);
+	if (code == 0 && images->runners == NULL)
+		code = runners_open(images->loop, &images->runners, &error);
 	if (code == 0)
 		code = workdirs_add(images->workdirs, &pull->directory, &error);
 	if (code != 0) {
@@ -622,7 +622,7 @@ void images_destroy(struct images *images)
 		clean_up(pull);
 		destroy(pull);
 	}
-	children_destroy(images->children);
+	runners_close(images->runners);
 	workdirs_destroy(images->workdirs);
 	loop_timer_destroy(images->turn);
 	loop_timer_destroy(images->review);

@@ -1,4 +1,4 @@
-/* The child process that pulls an image and unpacks it, or looks it up. It runs under a shim, so it and the programs that it
+/* The child process that pulls an image and unpacks it, or looks it up. It runs under a runner, so it and the programs that it
  * runs end with the daemon. See internal.h for its arguments, and pull.h for its parts. */
 #include "executor/images/pull.h"
 

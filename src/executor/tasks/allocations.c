@@ -46,7 +46,7 @@ static void take_up(struct allocations *allocations, uint64_t id)
 	task->adopted = true;
 	task_call_log_begin(task);
 	task_volumes_check_identity(task);
-	task->supervised = supervised_adopt(allocations->supervisors, task->directory, &task_supervised_handler, task);
+	task->supervised = supervised_adopt(allocations->runners, task->directory, &task_supervised_handler, task);
 	if (task->stopping) {
 		task->state = TASK_STOPPING;
 		supervised_stop(task->supervised);
@@ -100,9 +100,7 @@ static int open_parts(struct allocations *allocations, struct error *error)
 	                        &allocations->retention, error);
 	mem_free(ended);
 	if (code == 0)
-		code = children_create(allocations->loop, &allocations->children, error);
-	if (code == 0)
-		code = supervisors_create(allocations->loop, &allocations->supervisors, error);
+		code = runners_open(allocations->loop, &allocations->runners, error);
 	if (code == 0)
 		code = task_limits_create(allocations->loop, root, task_exceeded, allocations, &allocations->limits, error);
 	return code == 0 ? take_up_all(allocations, error) : code;
@@ -144,8 +142,7 @@ void allocations_destroy(struct allocations *allocations)
 	volume_reports_destroy(allocations->volume_reports);
 	task_starts_destroy(allocations->starts);
 	task_limits_destroy(allocations->limits);
-	supervisors_destroy(allocations->supervisors);
-	children_destroy(allocations->children);
+	runners_close(allocations->runners);
 	attachments_destroy(allocations->attachments);
 	retention_destroy(allocations->retention);
 	workdirs_destroy(allocations->workdirs);

@@ -154,7 +154,7 @@ void task_personal_save(const struct task *task); /* This encrypts the input wit
 void task_personal_expect_client(struct task *task);
 void task_personal_remove(struct task *task);     /* This deletes the input and the copy of the script. */
 /* Gives the task back to the leader if a fault of this node has kept it from starting. */
-void task_personal_note_exit(struct task *task, const struct supervised_exit *how);
+void task_personal_note_exit(struct task *task, const struct runner_exit *how);
 
 /* ---- task_network.c ---- */
 
@@ -296,7 +296,7 @@ void task_stop_with_cause(struct task *task, enum end_cause cause, const char *w
 void task_exceeded(void *allocations, uint64_t id, pid_t largest, const char *what,
                    const char *why);                                 /* for task_limits_create */
 void task_note_usage(struct task *task, struct program_usage usage); /* it has used at least that much */
-void task_take_exit(struct task *task, const struct supervised_exit *how);
+void task_take_exit(struct task *task, const struct runner_exit *how);
 void task_end_unstarted(struct task *task, const char *text);
 /* Hands the directory of a task whose end nobody waits for to the retention, and destroys the task. */
 void task_retire(struct task *task);
@@ -436,8 +436,7 @@ struct allocations {
 	struct workdirs *prepared_trash; /* NULL until task_prepare.c needs it */
 	msec prepared_check_at;
 	struct attachments *attachments;
-	struct children *children;
-	struct supervisors *supervisors;
+	struct runners *runners;
 	struct retention *retention;
 	struct task_starts *starts;
 	struct task_limits *limits;

@@ -138,7 +138,7 @@ static void on_printed(void *context, struct buffer *input)
 	buffer_consume(input, input->size);
 }
 
-static void on_ended(void *context, const struct child_exit *how)
+static void on_ended(void *context, const struct runner_exit *how)
 {
 	struct health *health = context;
 	struct buffer text = BUFFER_EMPTY;
@@ -172,7 +172,7 @@ static void look_by_command(struct health *health)
 	options.env = secret_values_environment(health->task->secrets, options.env, &arena);
 	options.no_core_dumps = health->task->secrets != NULL;
 	health->late = false;
-	int code = piped_start(health->loop, health->task->allocations->children, &options, COMPLAINTS_MAX, &handler, health,
+	int code = piped_start(health->loop, health->task->allocations->runners, &options, COMPLAINTS_MAX, &handler, health,
 	                       &health->command, &error);
 	if (code == 0) {
 		piped_mask(health->command, secret_values_mask(health->task->secrets), false);

@@ -102,7 +102,7 @@ static int execute_personal(struct task *task, struct error *error)
 	char *work = mem_format("%s/work", task->directory);
 	int code = task_personal_prepare(task, work, &how, &arena, error);
 	if (code == 0)
-		code = supervised_start(task->allocations->supervisors, &how, &task_supervised_handler, task,
+		code = supervised_start(task->allocations->runners, &how, &task_supervised_handler, task,
 		                        &task->supervised, error);
 	if (code == 0)
 		task_token_announce(task, true);
@@ -153,7 +153,7 @@ static int execute(struct task *task, struct error *error)
 		if (task_is_backup(task))
 			task_backup_describe(options, order, &how, &arena);
 		if (code == 0)
-			code = supervised_start(allocations->supervisors, &how, &task_supervised_handler, task,
+			code = supervised_start(allocations->runners, &how, &task_supervised_handler, task,
 			                        &task->supervised, error);
 	}
 	if (code == 0)
@@ -168,7 +168,7 @@ static int execute(struct task *task, struct error *error)
 static bool give_back_ports(struct task *task)
 {
 	struct allocations *allocations = task->allocations;
-	struct supervised_exit how = {.code = -1, .lost = true};
+	struct runner_exit how = {.code = -1, .lost = true};
 	uint16_t port = task_port_in_use(task->order);
 	if (port == 0) {
 		allocations->port_conflicts = 0;

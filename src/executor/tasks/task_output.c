@@ -88,7 +88,7 @@ static void mark_cut(struct buffer *text)
 void task_output_complaint(const char *directory, int exit_code, size_t size, struct buffer *ret_text)
 {
 	struct buffer complaints = BUFFER_EMPTY;
-	const struct child_exit how = {.code = exit_code};
+	const struct runner_exit how = {.code = exit_code};
 	if (output_log_tail(directory, "stderr", size, &complaints))
 		mark_cut(&complaints);
 	output_exit(ret_text, &how, buffer_slice(&complaints));

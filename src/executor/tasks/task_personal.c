@@ -280,7 +280,7 @@ int task_personal_prepare(struct task *task, const char *work, struct supervised
 	return code;
 }
 
-void task_personal_note_exit(struct task *task, const struct supervised_exit *how)
+void task_personal_note_exit(struct task *task, const struct runner_exit *how)
 {
 	if (!how->not_started || task->order == NULL || task->order->personal == NULL ||
 	    !task->order->personal->declines || task->stopping ||

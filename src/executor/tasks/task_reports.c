@@ -100,7 +100,7 @@ void task_report_lost(struct allocations *allocations, uint64_t id, uint64_t job
 	task->order->job = job;
 	task->order->task = index;
 	task->put_by = true;
-	task_take_exit(task, &(struct supervised_exit){
+	task_take_exit(task, &(struct runner_exit){
 				     .code = -1, .lost = true, .text = "the node no longer has a record of this task"});
 	task_note(task);
 }
@@ -108,7 +108,7 @@ void task_report_lost(struct allocations *allocations, uint64_t id, uint64_t job
 bool task_report_kept(struct allocations *allocations, uint64_t id)
 {
 	char path[PATH_MAX];
-	struct supervised_exit how = {.code = -1, .lost = true};
+	struct runner_exit how = {.code = -1, .lost = true};
 	if (!retention_has(allocations->retention, id, path, sizeof path))
 		return false;
 	struct task *task = task_add(allocations, id);

@@ -133,7 +133,7 @@ void task_note_usage(struct task *task, struct program_usage usage)
 		task->usage.peak_memory = usage.peak_memory;
 }
 
-void task_take_exit(struct task *task, const struct supervised_exit *how)
+void task_take_exit(struct task *task, const struct runner_exit *how)
 {
 	/* A task that this node has stopped for a reason has failed, even if it exits with code 0. */
 	bool has_outlived_memory = how->out_of_memory && task->order != NULL && task->order->personal != NULL;
@@ -340,7 +340,7 @@ bool task_retry_start(struct task *task)
 	return true;
 }
 
-static void on_ended(void *context, const struct supervised_exit *how)
+static void on_ended(void *context, const struct runner_exit *how)
 {
 	struct task *task = context;
 	supervised_release(task->supervised);
@@ -366,7 +366,7 @@ const struct supervised_handler task_supervised_handler = {on_started, on_ended}
 /* The exit record tells a restarted daemon that the task has ended. */
 void task_end_unstarted(struct task *task, const char *text)
 {
-	struct supervised_exit how = {.code = -1, .not_started = true, .failure = task->start_failure};
+	struct runner_exit how = {.code = -1, .not_started = true, .failure = task->start_failure};
 	how.ended_ms = loop_wall(task->allocations->loop);
 	snprintf(how.text, sizeof how.text, "%.300s", text);
 	mkdir(task->directory, 0700); /* it may have ended before anything was made */

@@ -92,7 +92,7 @@ enum task_outcome task_step_failure(const struct task *task, struct buffer *ret_
 	if (ret_message->size != 0)
 		output_stderr(ret_message, buffer_slice(&complaints));
 	else
-		output_exit(ret_message, &(struct child_exit){.code = task->exit_code, .signal = task->exit_signal},
+		output_exit(ret_message, &(struct runner_exit){.code = task->exit_code, .signal = task->exit_signal},
 		            buffer_slice(&complaints));
 	buffer_finish(&complaints);
 	return timed_out ? TASK_OUTCOME_TIMEOUT : TASK_OUTCOME_FAULT;

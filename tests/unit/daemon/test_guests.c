@@ -218,8 +218,7 @@ static void so_is_one_with_another_variable(void **state)
 
 int main(int argc, char **argv)
 {
-	child_shim_main(argc, argv);
-	supervisor_main(argc, argv);
+	runners_main(argc, argv);
 	if (argc == 2 && strcmp(argv[1], "scribble") == 0)
 		scribble();
 #define FACT(name) cmocka_unit_test_setup_teardown(name, setup, teardown)

@@ -710,8 +710,7 @@ static void machine_has_something_to_give(void **state)
 
 int main(int argc, char **argv)
 {
-	child_shim_main(argc, argv);
-	supervisor_main(argc, argv);
+	runners_main(argc, argv);
 	const struct CMUnitTest tests[] = {
 		FACT(end_is_reported_until_it_is_acknowledged),
 		FACT(environment_is_the_documented_one),

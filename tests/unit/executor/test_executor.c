@@ -288,7 +288,7 @@ static void call_begins_when_the_machine_has_what_it_takes(void **state)
 	(void)state;
 	open_executor();
 	init_shell(&process, "cat");
-	start_without_processes(1, &process); /* first, while there is no idle shim */
+	start_without_processes(1, &process); /* first, while there is no idle runner */
 	wait_for(1);
 	start_without_descriptors(2, &process);
 	wait_for(2);
@@ -479,7 +479,7 @@ static void killed_daemon_leaves_no_process(void **state)
 
 int main(int argc, char **argv)
 {
-	child_shim_main(argc, argv);
+	runners_main(argc, argv);
 	const struct CMUnitTest tests[] = {
 		FACT(exec_gets_arguments_as_json_on_stdin),
 		FACT(exec_gets_text_as_characters_and_all_else_as_json),

@@ -232,8 +232,7 @@ static void task_is_as_well_as_before_while_the_node_cannot_look(void **state)
 
 int main(int argc, char **argv)
 {
-	child_shim_main(argc, argv);
-	supervisor_main(argc, argv);
+	runners_main(argc, argv);
 	const struct CMUnitTest tests[] = {
 		FACT(port_that_is_open_is_well_and_a_closed_one_ends_it),
 		FACT(service_on_the_nodes_address_or_on_ipv6_loopback_is_healthy),

@@ -489,7 +489,7 @@ static void pool_with_a_rate_limit_asks_for_no_more_calls(void **state)
 
 int main(int argc, char **argv)
 {
-	child_shim_main(argc, argv);
+	runners_main(argc, argv);
 	const struct CMUnitTest tests[] = {
 		FACT(pool_child_answers_many_calls),
 		FACT(pool_child_reads_the_documented_lines),

@@ -169,7 +169,7 @@ static void stray_output_of_a_pool_child_is_logged(void **state)
 
 int main(int argc, char **argv)
 {
-	child_shim_main(argc, argv);
+	runners_main(argc, argv);
 	const struct CMUnitTest tests[] = {
 		FACT(unit_step_needs_no_output),
 		FACT(line_ends_and_byte_order_marks_are_removed),

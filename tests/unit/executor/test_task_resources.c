@@ -230,7 +230,7 @@ static void cpu_is_the_average_since_the_sample_before_the_last(void **state)
 
 static void exit_record_of_release_0_7_has_no_usage(void **state)
 {
-	struct supervised_exit how = {.usage = {1, 1}};
+	struct runner_exit how = {.usage = {1, 1}};
 	char path[100];
 	(void)state;
 	snprintf(path, sizeof path, "%s/exit", fixture.top);
@@ -244,8 +244,7 @@ static void exit_record_of_release_0_7_has_no_usage(void **state)
 
 int main(int argc, char **argv)
 {
-	child_shim_main(argc, argv);
-	supervisor_main(argc, argv);
+	runners_main(argc, argv);
 	if (argc == 2)
 		use_memory(strcmp(argv[1], "shared") == 0);
 	if (readlink("/proc/self/exe", self, sizeof self - 1) < 0)

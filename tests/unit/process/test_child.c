@@ -58,9 +58,9 @@ static _Noreturn void be_bomb(void)
 
 struct run {
 	struct loop *loop;
-	struct children *children;
+	struct runners *runners;
 	struct child *child;
-	struct child_exit how;
+	struct runner_exit how;
 	int descriptors[3];
 	int told;
 	int left_when_told; /* processes with the mark at that moment */
@@ -89,7 +89,7 @@ static int processes_with(const char *mark)
 	return count;
 }
 
-static void note_exit(void *context, const struct child_exit *how)
+static void note_exit(void *context, const struct runner_exit *how)
 {
 	struct run *run = context;
 	run->how = *how;
@@ -104,24 +104,22 @@ static void setup(struct run *run)
 	*run = (struct run){.descriptors = {-1, -1, -1}};
 	snprintf(run->mark, sizeof run->mark, "CHILD_MARK=%d-%d.", (int)getpid(), ++counter);
 	assert_int_equal(loop_create(&run->loop), 0);
-	assert_int_equal(children_create(run->loop, &run->children, NULL), 0);
+	assert_int_equal(runners_open(run->loop, &run->runners, NULL), 0);
 }
 
-static int try_start(struct run *run, const char *const *argv, const struct child_limits *limits, const char *directory,
+static int try_start(struct run *run, const char *const *argv, const char *directory,
                      struct error *error)
 {
 	const char *env[] = {"PATH=/usr/local/bin:/usr/bin:/bin", run->mark, NULL};
 	struct child_options options = {.argv = argv, .env = env, .directory = directory};
 	options.without_group = run->without_group;
-	if (limits != NULL)
-		options.limits = *limits;
-	return child_start(run->children, &options, note_exit, run, run->descriptors, &run->child, error);
+	return child_start(run->runners, &options, note_exit, run, run->descriptors, &run->child, error);
 }
 
 static void start(struct run *run, const char *const *argv)
 {
 	setup(run);
-	assert_int_equal(try_start(run, argv, NULL, NULL, NULL), 0);
+	assert_int_equal(try_start(run, argv, NULL, NULL), 0);
 }
 
 /* As on a machine where control groups are not allowed. */
@@ -129,7 +127,7 @@ static void start_without_group(struct run *run, const char *const *argv)
 {
 	setup(run);
 	run->without_group = true;
-	assert_int_equal(try_start(run, argv, NULL, NULL, NULL), 0);
+	assert_int_equal(try_start(run, argv, NULL, NULL), 0);
 }
 
 static void start_shell(struct run *run, const char *script)
@@ -180,7 +178,7 @@ static void finish(struct run *run)
 		if (run->descriptors[i] >= 0)
 			close(run->descriptors[i]);
 	}
-	children_destroy(run->children);
+	runners_close(run->runners);
 	loop_destroy(run->loop);
 }
 
@@ -287,7 +285,7 @@ static void directory_that_is_not_there_is_told(void **state)
 	(void)state;
 	struct run run;
 	setup(&run);
-	assert_int_equal(try_start(&run, (const char *const[]){"true", NULL}, NULL, "/no/such/directory", NULL), 0);
+	assert_int_equal(try_start(&run, (const char *const[]){"true", NULL}, "/no/such/directory", NULL), 0);
 	wait_for_exit(&run);
 	assert_true(run.how.not_started);
 	assert_non_null(strstr(run.how.text, "/no/such/directory"));
@@ -306,7 +304,7 @@ static void interpreter_that_is_missing_is_named_as_the_cause(void **state)
 	assert_int_equal(write(file, "#!/no/such/shell\n", 17), 17);
 	close(file);
 	setup(&run);
-	assert_int_equal(try_start(&run, (const char *const[]){"./script", NULL}, NULL, directory, NULL), 0);
+	assert_int_equal(try_start(&run, (const char *const[]){"./script", NULL}, directory, NULL), 0);
 	wait_for_exit(&run);
 	assert_true(run.how.not_started);
 	assert_non_null(strstr(run.how.text, "#! line"));
@@ -323,7 +321,7 @@ static void arguments_that_the_system_refuses_are_an_error(void **state)
 	memset(word, 'x', 200000);
 	word[200000] = '\0';
 	setup(&run);
-	assert_int_equal(try_start(&run, (const char *const[]){"true", word, NULL}, NULL, NULL, NULL), 0);
+	assert_int_equal(try_start(&run, (const char *const[]){"true", word, NULL}, NULL, NULL), 0);
 	mem_free(word);
 	wait_for_exit(&run);
 	assert_true(run.how.not_started);
@@ -366,21 +364,6 @@ static void signals_are_at_their_defaults(void **state)
 	finish(&run);
 	assert_prints("exec grep -E 'Sig(Blk|Ign)' /proc/self/status",
 	              "SigBlk:\t0000000000000000\nSigIgn:\t0000000000000000\n");
-}
-
-static void limits_hold_for_the_command(void **state)
-{
-	(void)state;
-	struct run run;
-	struct buffer text = BUFFER_EMPTY;
-	struct child_limits limits = {.address_space = 500u << 20, .open_files = 50};
-	setup(&run);
-	const char *const argv[] = {"sh", "-c", "ulimit -n; ulimit -Hn; ulimit -v", NULL};
-	assert_int_equal(try_start(&run, argv, &limits, "/", NULL), 0);
-	wait_for_exit(&run);
-	assert_string_equal(read_text(run.descriptors[1], &text), "50\n50\n512000\n");
-	buffer_finish(&text);
-	finish(&run);
 }
 
 /* ---- Ending it ---- */
@@ -521,7 +504,7 @@ static void child_that_is_killed_before_it_has_started_does_not_run(void **state
 	finish(&run);
 }
 
-static void command_ends_when_its_shim_is_killed(void **state)
+static void command_ends_when_its_runner_is_killed(void **state)
 {
 	(void)state;
 	struct run run;
@@ -533,7 +516,7 @@ static void command_ends_when_its_shim_is_killed(void **state)
 		loop_run(run.loop);
 	assert_int_equal(run.how.code, -1);
 	assert_int_equal(run.how.signal, SIGKILL);
-	assert_string_equal(run.how.text, "its shim was killed by signal 9");
+	assert_string_equal(run.how.text, "its runner was killed");
 	wait_until_none(run.mark);
 	finish(&run);
 }
@@ -552,7 +535,7 @@ static void nothing_is_left_when_the_daemon_is_killed(void **state)
 			strcpy(run.mark, mark);
 			run.without_group = i < 2;
 			const char *script = i == 0 ? "(setsid sleep 1000 &); sleep 1000" : "trap '' TERM; sleep 1000; sleep 1000";
-			if (try_start(&run, (const char *const[]){"sh", "-c", script, NULL}, NULL, NULL, NULL) != 0)
+			if (try_start(&run, (const char *const[]){"sh", "-c", script, NULL}, NULL, NULL) != 0)
 				_exit(1);
 		}
 		for (;;)
@@ -564,19 +547,19 @@ static void nothing_is_left_when_the_daemon_is_killed(void **state)
 	wait_until_none(mark);
 }
 
-/* ---- One shim for many commands ---- */
+/* ---- One runner for many commands ---- */
 
-/* Forgets the last child, and keeps the shims. */
+/* Forgets the last child, and keeps the runners. */
 static void start_next(struct run *run, const struct child_options *options)
 {
 	child_destroy(run->child);
 	for (int i = 0; i < 3; i++)
 		close(run->descriptors[i]);
 	run->told = 0;
-	assert_int_equal(child_start(run->children, options, note_exit, run, run->descriptors, &run->child, NULL), 0);
+	assert_int_equal(child_start(run->runners, options, note_exit, run, run->descriptors, &run->child, NULL), 0);
 }
 
-/* Returns the pid of the shim. */
+/* Returns the pid of the runner. */
 static int run_next(struct run *run, const char *script, bool no_core_dumps, struct buffer *text)
 {
 	const char *argv[] = {"/bin/sh", "-c", script, NULL};
@@ -589,7 +572,7 @@ static int run_next(struct run *run, const char *script, bool no_core_dumps, str
 	return child_pid(run->child);
 }
 
-static void a_reused_shim_passes_nothing_on(void **state)
+static void a_reused_runner_passes_nothing_on(void **state)
 {
 	(void)state;
 	static const char look[] = "env; pwd; umask; ulimit -a; ulimit -Ha; ls /proc/$$/fd; cat /proc/$$/cgroup";
@@ -599,19 +582,19 @@ static void a_reused_shim_passes_nothing_on(void **state)
 	struct buffer after = BUFFER_EMPTY;
 	struct run run;
 	setup(&run);
-	int shim = run_next(&run, look, false, &before);
-	start_next(&run, &(struct child_options){.argv = argv, .env = env, .directory = "/usr", .limits.open_files = 50});
+	int runner = run_next(&run, look, false, &before);
+	start_next(&run, &(struct child_options){.argv = argv, .env = env, .directory = "/usr"});
 	wait_for_exit(&run);
 	assert_int_equal(run.how.code, 5);
-	kill(shim, SIGTERM); /* an idle shim does not keep it for the next command */
-	assert_int_equal(run_next(&run, look, false, &after), shim);
+	kill(runner, SIGTERM); /* an idle runner does not keep it for the next command */
+	assert_int_equal(run_next(&run, look, false, &after), runner);
 	assert_string_equal(buffer_string(&after), buffer_string(&before));
 	buffer_finish(&before);
 	buffer_finish(&after);
 	finish(&run);
 }
 
-static void a_command_is_in_the_cgroup_of_its_shim(void **state)
+static void a_command_is_in_the_cgroup_of_its_runner(void **state)
 {
 	(void)state;
 	char path[CGROUP_PATH_SIZE];
@@ -628,7 +611,7 @@ static void a_command_is_in_the_cgroup_of_its_shim(void **state)
 	assert_int_equal(access(path, F_OK), -1);
 }
 
-static void a_shim_is_not_reused_after_secrets_or_leftovers(void **state)
+static void a_runner_is_not_reused_after_secrets_or_leftovers(void **state)
 {
 	(void)state;
 	struct run run;
@@ -640,7 +623,7 @@ static void a_shim_is_not_reused_after_secrets_or_leftovers(void **state)
 	finish(&run);
 }
 
-static void a_shim_that_a_command_has_changed_is_not_reused(void **state)
+static void a_runner_that_a_command_has_changed_is_not_reused(void **state)
 {
 	(void)state;
 	static const char *const changes[] = {
@@ -670,13 +653,35 @@ static void a_shim_that_a_command_has_changed_is_not_reused(void **state)
 	finish(&run);
 }
 
-static void suspend(int shim)
+/* Returns the letter of a process's state, or 0 if the process is gone. */
+static char state_of(int pid)
 {
-	kill(shim, SIGSTOP);
-	assert_int_equal(waitid(P_PID, (id_t)shim, &(siginfo_t){0}, WSTOPPED), 0);
+	char path[64], state = 0;
+	snprintf(path, sizeof path, "/proc/%d/stat", pid);
+	FILE *file = fopen(path, "re");
+	if (file != NULL && fscanf(file, "%*d %*s %c", &state) != 1)
+		state = 0;
+	if (file != NULL)
+		fclose(file);
+	return state;
 }
 
-static void a_suspended_shim_follows_orders(void **state)
+/* The SIGCONT of an earlier message may still be on its way, so the signal is repeated. */
+static void signal_until(int pid, int number, char state)
+{
+	for (int i = 0; i < DEADLINE_MS && state_of(pid) != state; i++) {
+		kill(pid, number);
+		usleep(1000);
+	}
+	assert_int_equal(state_of(pid), state);
+}
+
+static void suspend(int runner)
+{
+	signal_until(runner, SIGSTOP, 'T');
+}
+
+static void a_suspended_runner_follows_orders(void **state)
 {
 	(void)state;
 	struct run run;
@@ -691,7 +696,7 @@ static void a_suspended_shim_follows_orders(void **state)
 	wait_for_exit(&run);
 	assert_int_equal(run.left_when_told, 0);
 
-	/* For the shim, this is the same as the daemon's death. */
+	/* For the runner, this is the same as the daemon's death. */
 	run_next(&run, ":", false, NULL);
 	start_next(&run, &(struct child_options){.argv = argv, .env = env});
 	wait_until_many(run.mark, 2);
@@ -714,37 +719,36 @@ static void an_order_that_comes_too_late_spares_the_next_command(void **state)
 		run_next(&run, "sleep 0.01", false, NULL);
 		start_next(&run, &(struct child_options){.argv = argv, .env = env});
 		assert_int_equal(read(run.descriptors[1], &byte, 1), 0);
-		usleep(2000); /* makes it likely that the shim is idle; the test holds either way */
+		usleep(2000); /* makes it likely that the runner is idle; the test holds either way */
 		child_kill(run.child);
 		wait_for_exit(&run);
 	}
 	finish(&run);
 }
 
-static void an_idle_shim_that_was_killed_is_replaced(void **state)
+static void an_idle_runner_that_was_killed_is_replaced(void **state)
 {
 	(void)state;
 	struct run run;
 	setup(&run);
-	int shim = run_next(&run, ":", false, NULL);
-	kill(shim, SIGKILL);
-	assert_int_equal(waitid(P_PID, (id_t)shim, &(siginfo_t){0}, WEXITED | WNOWAIT), 0);
-	assert_int_not_equal(run_next(&run, ":", false, NULL), shim);
+	int runner = run_next(&run, ":", false, NULL);
+	signal_until(runner, SIGKILL, 0);
+	assert_int_not_equal(run_next(&run, ":", false, NULL), runner);
 	finish(&run);
 }
 
-static void an_idle_shim_exits_and_is_collected(void **state)
+static void an_idle_runner_exits_and_is_collected(void **state)
 {
 	(void)state;
 	struct run run;
 	setup(&run);
-	int shim = run_next(&run, ":", false, NULL);
+	int runner = run_next(&run, ":", false, NULL);
 	struct loop_timer *timer = loop_timer_create(run.loop, give_up, run.loop);
-	for (int i = 0; i < DEADLINE_MS / 20 && kill(shim, 0) == 0; i++) {
+	for (int i = 0; i < DEADLINE_MS / 20 && kill(runner, 0) == 0; i++) {
 		loop_timer_set(timer, loop_now(run.loop) + 20);
 		loop_run(run.loop);
 	}
-	assert_int_equal(kill(shim, 0), -1);
+	assert_int_equal(kill(runner, 0), -1);
 	loop_timer_destroy(timer);
 	finish(&run);
 }
@@ -755,14 +759,14 @@ static void many_at_once_are_all_told(void **state)
 	enum { COUNT = 40 };
 	struct run runs[COUNT];
 	struct loop *loop;
-	struct children *children;
+	struct runners *runners;
 	assert_int_equal(loop_create(&loop), 0);
-	assert_int_equal(children_create(loop, &children, NULL), 0);
+	assert_int_equal(runners_open(loop, &runners, NULL), 0);
 	for (int i = 0; i < COUNT; i++) {
 		char script[32];
-		runs[i] = (struct run){.loop = loop, .children = children, .descriptors = {-1, -1, -1}};
+		runs[i] = (struct run){.loop = loop, .runners = runners, .descriptors = {-1, -1, -1}};
 		snprintf(script, sizeof script, "exit %d", i);
-		assert_int_equal(try_start(&runs[i], (const char *const[]){"sh", "-c", script, NULL}, NULL, NULL, NULL), 0);
+		assert_int_equal(try_start(&runs[i], (const char *const[]){"sh", "-c", script, NULL}, NULL, NULL), 0);
 	}
 	for (int told = 0; told < COUNT;) {
 		loop_run(loop);
@@ -776,13 +780,13 @@ static void many_at_once_are_all_told(void **state)
 		for (int k = 0; k < 3; k++)
 			close(runs[i].descriptors[k]);
 	}
-	children_destroy(children);
+	runners_close(runners);
 	loop_destroy(loop);
 }
 
 int main(int argc, char **argv)
 {
-	child_shim_main(argc, argv);
+	runners_main(argc, argv);
 	if (argc > 1 && strcmp(argv[1], "--comet") == 0)
 		be_comet();
 	if (argc > 1 && strcmp(argv[1], "--bomb") == 0)
@@ -800,7 +804,6 @@ int main(int argc, char **argv)
 		cmocka_unit_test(environment_is_what_was_given_and_nothing_else),
 		cmocka_unit_test(no_other_descriptor_is_inherited),
 		cmocka_unit_test(signals_are_at_their_defaults),
-		cmocka_unit_test(limits_hold_for_the_command),
 		cmocka_unit_test(terminate_reaches_its_whole_group),
 		cmocka_unit_test(kill_ends_one_that_ignores_terminate),
 		cmocka_unit_test(destroy_kills_all_and_tells_nothing),
@@ -812,16 +815,16 @@ int main(int argc, char **argv)
 		cmocka_unit_test(bomb_of_forks_is_ended),
 		cmocka_unit_test(child_that_is_destroyed_before_it_has_started_leaves_nothing),
 		cmocka_unit_test(child_that_is_killed_before_it_has_started_does_not_run),
-		cmocka_unit_test(command_ends_when_its_shim_is_killed),
+		cmocka_unit_test(command_ends_when_its_runner_is_killed),
 		cmocka_unit_test(nothing_is_left_when_the_daemon_is_killed),
-		cmocka_unit_test(a_reused_shim_passes_nothing_on),
-		cmocka_unit_test(a_command_is_in_the_cgroup_of_its_shim),
-		cmocka_unit_test(a_shim_is_not_reused_after_secrets_or_leftovers),
-		cmocka_unit_test(a_shim_that_a_command_has_changed_is_not_reused),
-		cmocka_unit_test(a_suspended_shim_follows_orders),
+		cmocka_unit_test(a_reused_runner_passes_nothing_on),
+		cmocka_unit_test(a_command_is_in_the_cgroup_of_its_runner),
+		cmocka_unit_test(a_runner_is_not_reused_after_secrets_or_leftovers),
+		cmocka_unit_test(a_runner_that_a_command_has_changed_is_not_reused),
+		cmocka_unit_test(a_suspended_runner_follows_orders),
 		cmocka_unit_test(an_order_that_comes_too_late_spares_the_next_command),
-		cmocka_unit_test(an_idle_shim_that_was_killed_is_replaced),
-		cmocka_unit_test(an_idle_shim_exits_and_is_collected),
+		cmocka_unit_test(an_idle_runner_that_was_killed_is_replaced),
+		cmocka_unit_test(an_idle_runner_exits_and_is_collected),
 		cmocka_unit_test(many_at_once_are_all_told),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

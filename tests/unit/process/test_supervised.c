@@ -167,9 +167,9 @@ static void one_that_ends_when_the_machine_is_shut_down_is_lost(void **state)
 static void record_that_is_not_whole_does_not_count(void **state)
 {
 	char path[120];
-	struct supervised_exit how;
+	struct runner_exit how;
 	(void)state;
-	const struct supervised_exit written = {.code = 3, .text = "why\nnot"};
+	const struct runner_exit written = {.code = 3, .text = "why\nnot"};
 	assert_int_equal(supervised_write_exit(run.directory, &written, NULL), 0);
 	assert_int_equal(supervised_read_exit(run.directory, &how), 0);
 	assert_string_equal(how.text, "why not");
@@ -209,11 +209,13 @@ static void starter_that_was_killed_is_started_again(void **state)
 {
 	char path[120];
 	(void)state;
-	start((const char *const[]){"true", NULL});
+	start_shell("sleep 1000 &"); /* Its runner takes no other task. */
 	wait_for_end();
 	supervised_release(run.supervised);
 	run.supervised = NULL;
-	kill(find_starter(), SIGKILL);
+	pid_t starter = find_starter();
+	kill(starter, SIGKILL);
+	assert_int_equal(waitid(P_PID, (id_t)starter, &(siginfo_t){0}, WEXITED | WNOWAIT), 0);
 	snprintf(run.directory, sizeof run.directory, "%s/two", run.top);
 	snprintf(path, sizeof path, "%s/work", run.directory);
 	assert_int_equal(mkdir(run.directory, 0700), 0);
@@ -222,42 +224,6 @@ static void starter_that_was_killed_is_started_again(void **state)
 	start_shell("exit 6");
 	wait_for_end();
 	assert_int_equal(run.how.code, 6);
-}
-
-static int open_descriptors(void)
-{
-	int count = 0;
-	DIR *all = opendir("/proc/self/fd");
-	while (readdir(all) != NULL)
-		count++;
-	closedir(all);
-	return count;
-}
-
-/* As whatever has read all that there was leaves it. */
-static void end_turn(void *context)
-{
-	errno = EAGAIN;
-	loop_stop(context);
-}
-
-static void end_of_the_starter_is_seen_whatever_errno_was(void **state)
-{
-	siginfo_t how;
-	(void)state;
-	start((const char *const[]){"true", NULL});
-	wait_for_end();
-	pid_t starter = find_starter();
-	int before = open_descriptors();
-	kill(starter, SIGKILL);
-	assert_int_equal(waitid(P_PID, (id_t)starter, &how, WEXITED | WNOWAIT), 0);
-	loop_at_turn_end(run.loop, end_turn, run.loop);
-	for (int turns = 0; open_descriptors() == before; turns++) {
-		assert_true(turns < 100);
-		errno = EAGAIN;
-		loop_run(run.loop);
-	}
-	loop_forget_turn_end(run.loop, end_turn, run.loop);
 }
 
 /* A process like a daemon, with several that run, is killed; all go on, and are found again. */
@@ -293,7 +259,7 @@ static void all_go_on_when_the_daemon_is_killed(void **state)
 		snprintf(directory, sizeof directory, "%s/one%d", run.top, i);
 		run.started = 0;
 		run.told = 0;
-		run.supervised = supervised_adopt(run.supervisors, directory, &handler, NULL);
+		run.supervised = supervised_adopt(run.runners, directory, &handler, NULL);
 		wait_for_start();
 		supervised_stop(run.supervised);
 		wait_for(&run.told, "ended");
@@ -305,7 +271,7 @@ static void all_go_on_when_the_daemon_is_killed(void **state)
 
 int main(int argc, char **argv)
 {
-	supervisor_main(argc, argv);
+	runners_main(argc, argv);
 	const struct CMUnitTest tests[] = {
 		FACT(one_that_runs_is_found_again),
 		FACT(one_that_ended_meanwhile_is_told_with_its_code),
@@ -318,7 +284,6 @@ int main(int argc, char **argv)
 		FACT(one_that_ends_when_the_machine_is_shut_down_is_lost),
 		FACT(record_that_is_not_whole_does_not_count),
 		FACT(starter_that_was_killed_is_started_again),
-		FACT(end_of_the_starter_is_seen_whatever_errno_was),
 		FACT(all_go_on_when_the_daemon_is_killed),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -4,7 +4,7 @@
 
 static void exit_code_is_told_and_written_down(void **state)
 {
-	struct supervised_exit written;
+	struct runner_exit written;
 	(void)state;
 	start_shell("exit 3");
 	wait_for_end();
@@ -93,6 +93,8 @@ static void supervisor_that_is_gone_is_not_missed(void **state)
 	wait_for_end();
 	pid_t first = parent_that_was_printed();
 	assert_int_equal(kill(first, SIGKILL), 0);
+	for (int i = 0; kill(first, 0) == 0 && i < DEADLINE_MS / 5; i++)
+		usleep(5000); /* between two looks */
 	turn_to("two");
 	start_shell("echo $PPID");
 	wait_for_end();
@@ -109,6 +111,10 @@ static void supervisor_that_cannot_take_an_order_leaves_it_to_another(void **sta
 	pid_t first = parent_that_was_printed();
 	assert_int_equal(prlimit(first, RLIMIT_NOFILE, &none, NULL), 0);
 	turn_to("two");
+	start_shell("echo $PPID");
+	wait_for_end();
+	assert_true(run.how.refused); /* The caller then tries again. */
+	turn_to("three");
 	start_shell("echo $PPID");
 	wait_for_end();
 	assert_int_equal(run.how.code, 0);
@@ -193,7 +199,7 @@ static void command_that_cannot_be_executed_is_told_why(void **state)
 static void command_that_was_not_executed_for_want_of_something_is_refused(void **state)
 {
 	char name[20];
-	struct supervised_exit written;
+	struct runner_exit written;
 	struct rlimit limit;
 	(void)state;
 	start_shell("sleep 1000");
@@ -382,7 +388,7 @@ static void full_disk_neither_blocks_nor_ends_it(void **state)
 enum { MANY = 60 };
 static int many_left;
 
-static void note_many(void *context, const struct supervised_exit *how)
+static void note_many(void *context, const struct runner_exit *how)
 {
 	struct supervised **supervised = context;
 	assert_int_equal(how->code, 0);
@@ -413,14 +419,14 @@ static void many_at_once_are_all_told(void **state)
 			.log_size = LOG_SIZE,
 			.log_files = 1,
 		};
-		assert_int_equal(supervised_start(run.supervisors, &options, &many, &all[i], &all[i], NULL), 0);
+		assert_int_equal(supervised_start(run.runners, &options, &many, &all[i], &all[i], NULL), 0);
 	}
 	wait_for(&run.told, "all ended");
 }
 
 int main(int argc, char **argv)
 {
-	supervisor_main(argc, argv);
+	runners_main(argc, argv);
 	const struct CMUnitTest tests[] = {
 		FACT(exit_code_is_told_and_written_down),
 		FACT(supervisor_that_has_ended_its_task_takes_the_next_one),

@@ -42,9 +42,9 @@ static struct {
 	char directory[80];
 	char home[120]; /* in the environment of all that runs in it */
 	struct loop *loop;
-	struct supervisors *supervisors;
+	struct runners *runners;
 	struct supervised *supervised;
-	struct supervised_exit how;
+	struct runner_exit how;
 	int started;
 	int pid;
 	int told;
@@ -81,7 +81,7 @@ static inline void note_started(void *context, int pid, msec started_ms, msec ra
 	loop_stop(run.loop);
 }
 
-static inline void note_ended(void *context, const struct supervised_exit *how)
+static inline void note_ended(void *context, const struct runner_exit *how)
 {
 	(void)context;
 	run.how = *how;
@@ -94,14 +94,14 @@ static const struct supervised_handler handler = {.started = note_started, .ende
 static inline void open_supervisors(void)
 {
 	assert_int_equal(loop_create(&run.loop), 0);
-	assert_int_equal(supervisors_create(run.loop, &run.supervisors, NULL), 0);
+	assert_int_equal(runners_open(run.loop, &run.runners, NULL), 0);
 }
 
 static inline void close_supervisors(void)
 {
 	supervised_release(run.supervised);
 	run.supervised = NULL;
-	supervisors_destroy(run.supervisors);
+	runners_close(run.runners);
 	loop_destroy(run.loop);
 }
 
@@ -144,7 +144,7 @@ static inline void try_start(const char *const *argv, struct error *error, int e
 		.log_size = LOG_SIZE,
 		.log_files = LOG_FILES,
 	};
-	assert_int_equal(supervised_start(run.supervisors, &options, &handler, NULL, &run.supervised, error), expected);
+	assert_int_equal(supervised_start(run.runners, &options, &handler, NULL, &run.supervised, error), expected);
 }
 
 static inline void start(const char *const *argv)
@@ -207,7 +207,7 @@ static inline void restart(void)
 
 static inline void adopt(void)
 {
-	run.supervised = supervised_adopt(run.supervisors, run.directory, &handler, NULL);
+	run.supervised = supervised_adopt(run.runners, run.directory, &handler, NULL);
 }
 
 /* The directory's files of that output, how many there are and of which size together. */

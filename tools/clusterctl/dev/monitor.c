@@ -1,5 +1,5 @@
 /* The monitor of a command; see monitor.h. It is a subreaper, so even processes that detach themselves stay below it.
- * The shim of process/child.h does not fit here: it replaces the terminal with pipes, and has no grace period when its
+ * The runner of process/child.h does not fit here: it replaces the terminal with pipes, and has no grace period when its
  * parent dies. */
 #include "monitor.h"
 
