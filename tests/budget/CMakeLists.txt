@@ -21,10 +21,12 @@ set(workers bash ${CMAKE_CURRENT_SOURCE_DIR}/workers.sh $<TARGET_FILE:clusterd> 
 add_test(NAME budget/workers COMMAND ${workers})
 set_tests_properties(budget/workers PROPERTIES TIMEOUT 600 SKIP_RETURN_CODE 77)
 
-# The system calls of a real node for a task. Sanitizers add their own.
+# The system calls of a real node for the task of a worker, and for starting a program. Sanitizers add their own.
 if(NOT CLUSTERD_SANITIZE)
   add_test(NAME budget/system_calls COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/system_calls.py $<TARGET_FILE:clusterd>)
-  set_tests_properties(budget/system_calls PROPERTIES TIMEOUT 600 SKIP_RETURN_CODE 77
+  add_test(NAME budget/program_calls COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/program_calls.py $<TARGET_FILE:clusterd>
+    $<TARGET_FILE:clusterctl>)
+  set_tests_properties(budget/system_calls budget/program_calls PROPERTIES TIMEOUT 600 SKIP_RETURN_CODE 77
     ENVIRONMENT PYTHONPATH=${CMAKE_SOURCE_DIR}/sdk/python)
 endif()
 

@@ -10,10 +10,12 @@ steps=${3:-200} runs=${4:-3}
 # shellcheck source=/dev/null
 . "$(dirname "$0")/../../tests/cluster/lib/node.sh"
 now_us() { echo $(($(date +%s%N) / 1000)); }
-no_children() { [ -z "$(cat "/proc/$node"/task/*/children)" ]; }
-children_us() { # A shim's time counts once it has exited.
-	until_true "the shims have exited" no_children >/dev/null
-	awk -v hz="$(getconf CLK_TCK)" '{ printf "%.0f", ($16 + $17) * 1e6 / hz }' "/proc/$node/stat"
+children_of() { cat "/proc/$1"/task/*/children; }
+runners() { for starter in $(children_of "$node"); do children_of "$starter"; done; }
+no_runners() { [ -z "$(runners)" ]; }
+runners_us() { # A runner waits a second for its next step, and its time includes that of its steps.
+	for runner in $(runners); do cat "/proc/$runner/stat"; done |
+		awk -v hz="$(getconf CLK_TCK)" '{ ticks += $14 + $15 + $16 + $17 } END { printf "%.0f", ticks * 1e6 / hz }'
 }
 
 start_node --exec-slots 1
@@ -23,9 +25,10 @@ for _ in $(seq "$runs"); do
 	for setting in "${settings[@]}"; do
 		echo "process Step(n: Number) -> () { exec = [\"true\"] retries = 0 $setting }
 			workflow Main() -> [()] { each n in range($steps) { Step(n) } }" >"$work/bench.flow"
-		used=$(children_us) start=$(now_us)
+		until_true "the runners have exited" no_runners >/dev/null
+		start=$(now_us)
 		ctl run "$work/bench.flow" >/dev/null || fail "the steps with $setting have failed"
-		echo "$setting:$(($(now_us) - start)):$(($(children_us) - used))" >>"$work/runs"
+		echo "$setting:$(($(now_us) - start)):$(runners_us)" >>"$work/runs"
 	done
 done
 for setting in "${settings[@]}"; do

@@ -34,7 +34,7 @@ measure_batch() { # array|chains clusterd|hyperqueue|snakemake
 	local count=$batch_tasks steps=$batch_tasks started cpu='' ms
 	[ "$1" = array ] || count=$batch_chains steps=$((3 * batch_chains))
 	write_batch_flows
-	[ "$2" != clusterd ] || { use_build build && start_node && cpu=$(servers_cpu_us); }
+	[ "$2" != clusterd ] || { use_build build && start_node_of_user && cpu=$(servers_cpu_us); }
 	sync -f .
 	started=$(now_ms)
 	case $2 in

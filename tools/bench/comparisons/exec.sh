@@ -11,7 +11,7 @@ measure_exec() { # xargs|build|release: the latency is that of all steps
 		seq "$exec_steps" | LC_ALL=C xargs -P"$(nproc)" -n 1 /bin/echo >/dev/null || fail "xargs fails"
 	else
 		use_build "$1"
-		start_node
+		start_node_of_user
 		cat >steps.flow <<-END
 			process Echo(n: Number) -> Number { exec = ["/bin/echo", n] retries = 0 }
 			workflow Main() -> [Number] { each n in range($exec_steps) { Echo(n) } }
