@@ -204,16 +204,13 @@ static int renew(struct workdirs *workdirs, const char *name, struct error *erro
 }
 
 /* Tells ext4 that the directories in this one are unrelated, so that it spreads them over the disk. Without a journal, it
- * otherwise examines every inode that was deleted nearby in the last seconds, for each file that it creates. */
-static void spread_directories(int parent, const char *name)
+ * otherwise examines every inode that was deleted nearby in the last seconds, for each file that it creates. Spreading examines
+ * every block group, so the short-lived directories of steps stay together in work/. */
+static void spread_directories(int directory)
 {
 	int flags;
-	int directory = openat(parent, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (directory < 0)
-		return;
 	if (ioctl(directory, FS_IOC_GETFLAGS, &flags) == 0)
 		ioctl(directory, FS_IOC_SETFLAGS, &(int){flags | FS_TOPDIR_FL});
-	close(directory);
 }
 
 static int open_directories(struct workdirs *workdirs, struct error *error)
@@ -227,9 +224,8 @@ static int open_directories(struct workdirs *workdirs, struct error *error)
 	workdirs->trash = openat(workdirs->root_handle, "trash", flags | O_NOFOLLOW);
 	if (workdirs->trash < 0)
 		return error_set(error, ERR_IO, "cannot open %s/trash: %s", workdirs->root, strerror(errno));
+	spread_directories(workdirs->root_handle);
 	int result = renew(workdirs, "work", error);
-	spread_directories(workdirs->root_handle, "."); /* for the directories of tasks */
-	spread_directories(workdirs->root_handle, "work");
 	return result != 0 ? result : renew(workdirs, "cache", error);
 }
 
