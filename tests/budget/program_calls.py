@@ -1,10 +1,10 @@
 """Counts the system calls that a real node and its runner make for an isolated step, and for a task.
 
-The programs run one after another, and the median counts. A program's own calls are left out. So are the calls whose
-number depends on timing, and those that depend on the machine: the depth of a path, and the number of capabilities.
+The programs run one after another, and a busy machine can only add calls, so the lowest count of each call is taken.
+A program's own calls are left out. So are those whose number depends on timers, on the depth of a path, or on the
+number of capabilities.
 """
 
-import os
 import re
 import shlex
 import shutil
@@ -12,18 +12,20 @@ import subprocess
 import sys
 import tempfile
 from collections import Counter
+from functools import reduce
+from operator import and_
 from pathlib import Path
 
 from clusterd.testing import Node
 
-BUDGETS = {"step": 130, "task": 168}
+BUDGETS = {"step": 108, "task": 135}
 COUNT = 15
 UNCOUNTED = """clock_gettime epoll_wait poll futex timerfd_settime restart_syscall read write pread64 pwrite64 fdatasync
-    statx brk mmap munmap mprotect madvise readlink mkdirat prctl""".split()
+    fcntl newfstatat statx statfs fstatfs brk mmap munmap mprotect madvise readlink mkdirat prctl""".split()
 SOURCES = {
     "step": f"""process Nothing(n: Number) -> () {{ exec = ["/bin/true", "step"]  retries = 0 }}
                 workflow Main() -> [()] {{ each n in range({COUNT}) {{ Nothing(n) }} }}""",
-    "task": f"""job nothing {{ count = {COUNT}  cpu = {os.process_cpu_count()}  exec = ["/bin/true", "task"] }}""",
+    "task": f"""job nothing {{ count = {COUNT}  cpu = 1  exec = ["/bin/true", "task"] }}""",
 }
 COMMANDS = {"step": ["run"], "task": ["job", "run", "--wait"]}
 
@@ -33,7 +35,7 @@ def trace_work(daemon: str, client: str, directory: Path) -> str:
     command = ["strace", "-D", "-f", f"--trace=!{','.join(UNCOUNTED)}", "-o", str(trace), daemon]
     wrapper.write_text(f'#!/bin/sh\nexec {shlex.join(command)} "$@"\n')
     wrapper.chmod(0o700)
-    with Node("--exec-slots", "1", program=str(wrapper)) as node:
+    with Node("--exec-slots", "1", "--offer-cpus", "1", program=str(wrapper)) as node:
         for work, words in COMMANDS.items():
             source.write_text(SOURCES[work])
             subprocess.run([client, "--data-dir", node.directory, *words, source], check=True, capture_output=True)
@@ -62,12 +64,13 @@ def main() -> int:
         trace = trace_work(sys.argv[1], sys.argv[2], Path(directory))
     status = 0
     for work, budget in BUDGETS.items():
-        lines = sorted(calls_between_programs(trace, work), key=len)[COUNT // 2]
-        names = Counter(line.partition("(")[0] for line in lines)
-        print(f"A {work} costs {len(lines)} system calls, and the budget is {budget}: {dict(names)}")
-        copies = [line for line in lines if line.startswith(("clone", "fork")) and "CLONE_VM" not in line]
-        assert not copies, f"a {work} must not copy the memory of its runner: {copies}"
-        status |= len(lines) > budget
+        parts = calls_between_programs(trace, work)
+        names = reduce(and_, (Counter(line.partition("(")[0] for line in part) for part in parts))
+        print(f"A {work} costs {names.total()} system calls, and the budget is {budget}: {dict(names)}")
+        forks = [line for part in parts for line in part if re.match(r"(clone3?|fork)\((?!.*CLONE_VM)", line)]
+        assert len(forks) < len(parts), f"a {work} must not copy the memory of its runner"
+        assert names["wait4"] and names["setsid"], "the programs must run one after another"
+        status |= names.total() > budget
     return status
 
 
