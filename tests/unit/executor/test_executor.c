@@ -288,7 +288,7 @@ static void call_begins_when_the_machine_has_what_it_takes(void **state)
 	(void)state;
 	open_executor();
 	init_shell(&process, "cat");
-	start_without_processes(1, &process); /* first, while there is no idle runner */
+	start_without_processes(1, &process); /* first, while there is no starter */
 	wait_for(1);
 	start_without_descriptors(2, &process);
 	wait_for(2);

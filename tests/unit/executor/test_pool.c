@@ -170,10 +170,10 @@ static void calls_wait_until_the_machine_has_what_a_child_takes(void **state)
 	(void)state;
 	open_executor();
 	init_shell_pool(&pool, "echo \"{\\\"call\\\":$id,\\\"output\\\":$id}\"");
-	start_without_descriptors(1, &pool);
+	start_without_processes(1, &pool); /* first, while there is no starter */
 	wait_for(1);
 	pool.definition.version++; /* so it has other children */
-	start_without_processes(2, &pool);
+	start_without_descriptors(2, &pool);
 	wait_for(2);
 	assert_value(1, "1");
 	assert_value(2, "2");
