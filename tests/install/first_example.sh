@@ -3,12 +3,13 @@
 # in a network namespace of its own, because the example uses the default ports. It needs only a POSIX shell and awk.
 #   first_example.sh wheel|npm|archive|deb|flow
 # `wheel` also deploys that example. `flow` installs the archive and runs the first .flow file, for a system without Python.
-# Without tools/ in the directory, the lines that build dist/ are left out.
+# Without tools/ in the directory, the lines that build dist/ are left out. The wheels in index/ stand for a package index.
 set -eu
 root=$(cd "$(dirname "$0")/../.." && pwd)
 readme=$root/README.md
 manual=$root/docs/operations/install.md
 running=
+export PIP_NO_INDEX=1 PIP_FIND_LINKS="$PWD/index"
 
 fail() {
 	echo "FAILED: $*" >&2
@@ -69,14 +70,14 @@ order_tea() { # PAGE
 
 python_beside_server() {
 	block "$readme" file=shop.py >shop.py
-	follow "$manual" '--find-links dist clusterd'
+	follow "$manual" 'clusterctl dev -- python3'
 	order_tea "$readme"
 }
 
 case $1 in
 wheel)
 	block "$readme" file=shop.py >shop.py
-	follow "$manual" 'clusterd[server]'
+	follow "$manual" 'dist/clusterd_server-'
 	follow "$readme" 'clusterctl dev -- '
 	order_tea "$readme"
 	follow "$manual" 'clusterctl deploy '

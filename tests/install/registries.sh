@@ -55,7 +55,7 @@ for wheel in "$dist"/clusterd_server-*.whl; do
 	tr '\n' ' ' <log | grep -E 'following platform +tag: +"manylinux_2_(5|12|17)_' >/dev/null || fail "$wheel: $(cat log)"
 done
 echo "ok - twine and auditwheel accept the wheels"
-cp -r "$tools/setuptools" index
+cp -r "$tools/index" index
 pypi-server run --host 127.0.0.1 --port 8080 --disable-fallback --authenticate . --passwords . index >pypi.log 2>&1 &
 await curl -sf "$PIP_INDEX_URL/"
 quietly twine upload --repository-url http://127.0.0.1:8080 --username none --password none "$dist"/*.whl

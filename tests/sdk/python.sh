@@ -8,6 +8,8 @@ python=${CLUSTERD_PYTHON:-python3}
 export PYTHONDONTWRITEBYTECODE=1 PIP_NO_INDEX=1 PIP_NO_CACHE_DIR=1 PIP_DISABLE_PIP_VERSION_CHECK=1
 cd "${work:?}" || exit 1
 
+quietly "$python" "$root/tests/docs/wheelhouse.py" index
+export PIP_FIND_LINKS=$work/index
 mkdir -p repository/sdk
 cp -r "$root/sdk/python" repository/sdk/
 quietly git -C repository init
@@ -16,6 +18,7 @@ quietly git -C repository -c user.name=test -c user.email=test@localhost commit 
 quietly "$python" -m pip wheel --no-build-isolation -w wheels repository/sdk/python
 quietly "$python" -m pip install --target from-wheel wheels/clusterd-*.whl
 quietly "$python" -m pip install --no-build-isolation --target from-git "git+file://$work/repository#subdirectory=sdk/python"
+ls -d from-{wheel,git}/msgspec >/dev/null || fail "msgspec is not installed with the SDK"
 ok "the package installs from a wheel and from a git URL"
 
 for installed in from-wheel from-git; do

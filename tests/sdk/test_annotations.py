@@ -1,17 +1,20 @@
 """Limits in annotations are enforced, and an annotation is evaluated only when it is needed."""
 
 import dataclasses
+import datetime
+import enum
 import importlib
-import importlib.util
 import inspect
 import subprocess
 import sys
 import typing
 import uuid
-from typing import Annotated, Dict, List, Optional, TypedDict, Union
+from decimal import Decimal
+from typing import Annotated, Dict, List, Literal, Optional, TypedDict, Union
 
 import annotated_types
 import clusterd
+import msgspec
 import pydantic
 import pydantic.v1
 import pytest
@@ -28,9 +31,9 @@ LIMITED = [
     (pydantic.UUID4, str(uuid.uuid4()), str(uuid.UUID(int=7))),
     (pydantic.PositiveInt, 1, 0), (Annotated[str, pydantic.AfterValidator(str.lower)], "a", "A"),
     (Annotated[Optional[int], pydantic.v1.Field(gt=0)], None, 1),  # A limit of pydantic 1 is refused, and not ignored.
+    (Annotated[float, msgspec.Meta(le=1)], 1.0, 1.5), (pydantic.DirectoryPath, "/", "/dev/null"),
+    (pydantic.StrictBool, True, 1), (pydantic.condecimal(decimal_places=1), "0.1", "0.11"),
 ]
-if importlib.util.find_spec("msgspec"):
-    LIMITED.append((Annotated[float, importlib.import_module("msgspec").Meta(le=1)], 1.0, 1.5))
 
 
 @dataclasses.dataclass
@@ -86,6 +89,145 @@ def test_no_function_gets_a_value_beyond_a_limit(way, hint, good, bad):
     assert way(hint, good) == "taken"
     with pytest.raises(clusterd.WorkflowError):
         way(hint, bad)
+
+
+class Card(pydantic.BaseModel):
+    kind: Literal["card"] = "card"
+
+
+class Invoice(pydantic.BaseModel):
+    kind: Literal["invoice"] = "invoice"
+
+
+class Page[T](pydantic.BaseModel):
+    items: list[T]
+
+
+class Shut(TypedDict, closed=True):
+    cents: int
+
+
+class AlsoShut(Shut):
+    pass
+
+
+class Rates[T](TypedDict, extra_items=T):
+    name: str
+
+
+class Prices(Rates[Decimal]):
+    pass
+
+
+@dataclasses.dataclass
+class Approval:
+    by: str
+    cents: int | None = None
+
+
+class Color(enum.Enum):
+    RED = "red"
+
+
+type Batch[T = Decimal] = list[T]
+type Swapped[K, V] = dict[V, K]
+type Tree[T] = T | list[Tree[T]]
+type Pages[T] = list[Page[T]]
+type Limited[T] = Annotated[list[T], annotated_types.MaxLen(1)]
+type Either[A, B] = A | B
+type Row[*Ts] = tuple[*Ts]
+Tagged = Annotated[Card, pydantic.Tag("c")] | Annotated[Invoice, pydantic.Tag("i")]
+BY_SIZE = pydantic.Discriminator(lambda data: ["c", "i", "neither"][len(data)])
+DAY, ONE = datetime.date(2030, 1, 1), Decimal("1.0")
+# Each row has an annotation, JSON without types, the value that it stands for, and JSON that is refused.
+UNDERSTOOD = [
+    (Batch[Decimal], ["1.0"], [ONE], ["a"]), (Batch, ["1.0"], [ONE], ["a"]),
+    (Swapped[Decimal, datetime.date], {"2030-01-01": "1.0"}, {DAY: ONE}, {"1.0": "2030-01-01"}),
+    (Tree[Decimal], ["1.0", [["1.0"]]], [ONE, [[ONE]]], [["a"]]),
+    (Pages[Decimal], [{"items": ["1.0"]}], [Page[Decimal](items=[ONE])], [{"items": ["a"]}]),
+    (Limited[Batch[int]], [[1, 2]], [[1, 2]], [[1], [2]]),
+    (Either[Card, Invoice] | None, {"kind": "invoice"}, Invoice(), {}),
+    (Annotated[Card | Invoice, pydantic.Discriminator("kind")], {"kind": "invoice"}, Invoice(), {"kind": "cash"}),
+    (Annotated[Tagged, BY_SIZE], {"other": 1}, Invoice(), {"kind": "card", "other": 1}),
+    (Annotated[Tagged, pydantic.Field(discriminator=BY_SIZE)], {}, Card(), {"kind": "card"}),
+    (Annotated[Color, pydantic.Field(strict=True), object()], "red", Color.RED, "blue"),
+    (frozendict[str, Decimal], {"a": "1.0"}, frozendict(a=ONE), {"a": "b"}),
+    (frozendict, {"a": 1}, frozendict(a=1), []),
+    (AlsoShut, {"cents": 1}, {"cents": 1}, {"cents": 1, "other": 1}),
+    (Prices, {"name": "a", "tea": "1.0"}, {"name": "a", "tea": ONE}, {"name": "a", "tea": "b"}),
+    (Approval, {"by": "a", "cents": 1, "other": 1}, Approval("a", 1), {"by": "a", "cent": 1}),
+    (list[Approval], [{"by": "a"}], [Approval("a")], [{"by": "a", "cent": 1}]),
+]
+
+
+@pytest.mark.parametrize("hint, data, value, bad", UNDERSTOOD)
+def test_an_annotation_is_understood_wholly_also_in_a_replay(hint, data, value, bad):
+    async def workflow(ctx, given):
+        signal = await ctx.signal("value", hint)
+        await ctx.sleep(1)
+        typed = await ctx.run("typed", lambda: value, type=hint)
+        return repr([given, signal, typed, await ctx.run("exact", lambda: value)])
+
+    workflow.__annotations__ = {"given": hint}
+    for sent in data, value:
+        simulation = Simulation()
+        simulation.signal("value", sent)
+        assert simulation.start(workflow, sent).result() == repr([value] * 4)
+    for way in as_argument, as_run, as_signal:
+        with pytest.raises(clusterd.WorkflowError):
+            way(hint, bad)
+
+
+@pytest.mark.parametrize("hint", [
+    Row[int], Batch[complex], Rates[complex], Annotated[int | str, pydantic.Field(union_mode="left_to_right")],
+])
+def test_an_annotation_that_no_value_could_pass_is_refused_when_it_is_declared(hint):
+    def task(given):
+        pass
+
+    task.__annotations__ = {"given": hint}
+    with pytest.raises(TypeError, match="cannot declare the parameter given"):
+        definition_of(task, "step").declaration()
+
+
+def test_a_node_leaves_the_other_members_of_a_value_to_the_worker():
+    with Node() as node:
+        worker = clusterd.Worker(node.client)
+
+        @worker.workflow
+        async def refund(ctx, prices: Prices) -> str:
+            return repr([prices["tea"], await ctx.signal("approve", Approval)])
+
+        node.serve(worker)
+        instance = node.client.start("Refund", {"prices": {"name": "a", "tea": "1.0"}})
+        for name in "cent", "cents":
+            node.client.signal(instance, "approve", {"by": "a", name: 500})
+        assert node.client.wait(instance, 60) == repr([ONE, Approval("a", 500)])
+
+
+LAZY = """
+import clusterd
+from clusterd.sending import unpack_exact
+from clusterd.testing import Simulation
+lazy from decimal import Decimal
+lazy from graph import Edge
+lazy import shapes
+
+async def main(ctx: OnlyForTypeCheckers, amounts: list[Decimal]) -> str:
+    return repr(amounts)
+
+for name in "graph:Edge", "shapes:Edge", "moved:Edge":
+    types = [{"is": "record", "class": name, "members": {}}]
+    print(type(unpack_exact({"$python": "clusterd:Typed", "value": {}, "types": types}, globals())).__module__)
+print(Simulation().start(main, ["1.0"]).result())
+"""
+
+
+def test_a_class_that_is_imported_lazily_is_found(tmp_path):
+    for name in "graph", "shapes":
+        (tmp_path / f"{name}.py").write_text("import dataclasses\n@dataclasses.dataclass\nclass Edge: pass")
+    printed = subprocess.check_output([sys.executable, "-Bc", LAZY], text=True, cwd=tmp_path)
+    assert printed.split() == ["graph", "shapes", "graph", "[Decimal('1.0')]"]
 
 
 def test_a_task_fails_without_a_retry_and_names_the_limit():

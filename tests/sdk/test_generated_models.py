@@ -22,7 +22,7 @@ import pydantic
 import pytest
 from clusterd.json_text import parse_json
 from clusterd.legacy import tags
-from clusterd.sending import unpack_exact
+from clusterd.sending import pack_result, unpack_exact
 from clusterd.testing import Node
 from released_sdk import fate, record, released  # noqa: F401
 from support import received
@@ -208,15 +208,27 @@ def plain(value):
     return list(map(plain, value)) if isinstance(value, (list, tuple)) else value
 
 
-def test_a_value_arrives_equal_or_is_refused():
-    arrived = collections.Counter()
+def test_a_value_arrives_equal_or_is_refused(monkeypatch):
+    """A model that pydantic has checked must also have the same fate if the SDK walks it instead."""
+    arrived, is_restored, verdicts = collections.Counter(), clusterd.writing._is_restored, []
+
+    def noting(model, text):
+        verdicts.append(is_restored(model, text))
+        return verdicts[-1]
+
     for seed, value, hint in generated():
+        fates = []
+        for check in lambda model, text: False, noting:
+            monkeypatch.setattr(clusterd.writing, "_is_restored", check)
+            fates.append(repr(fate(lambda: pack_result(value, hint))))
+        assert fates[0] == fates[1], seed
         exact = fate(lambda: unpack_exact(parse_json(record(clusterd, value)[0]), {}))
         typed = fate(lambda: received(value, hint, hint))
         for way, got in ("exact", exact), ("typed", typed):
             arrived[way, type(got) is not type] += 1
             assert type(got) is type or plain(got) == plain(value), (seed, way)
     assert min(arrived["exact", True], arrived["typed", True]) > arrived.total() // 4
+    assert min(verdicts.count(True), verdicts.count(False)) > len(verdicts) // 10
 
 
 def test_what_the_release_has_stored_is_read_as_before(released):  # noqa: F811
@@ -241,8 +253,7 @@ class Weight:
     grams: int
 
 
-def test_a_later_converter_applies(monkeypatch):
-    monkeypatch.setattr(clusterd.converters, "_registered", {})
+def test_a_later_converter_applies(own_converters):
     assert received([Weight(5)]) == [{"grams": 5}] and received({"grams": 5}, Weight) == Weight(5)
     clusterd.register_converter(Weight, lambda weight: weight.grams, Weight)
     assert received([Weight(5)]) == [5] and received(5, Weight) == Weight(5)
@@ -266,13 +277,15 @@ def test_a_function_gets_its_own_copy_of_a_model_and_a_replay_gets_the_same(cach
     assert shared.cents == 5
 
 
-@pytest.mark.parametrize("before, asked, after", [(700, None, 700), (700, 9000, 9000), (9000, 700, 9000), (0, 9000, 0)])
-def test_a_worker_only_raises_the_threshold_of_the_collector_and_only_if_asked(before, asked, after):
+@pytest.mark.parametrize("before, asked, after", [
+    (700, ..., 50_000), (700, None, 700), (700, 9000, 9000), (9000, 700, 9000), (0, 9000, 0),
+])
+def test_a_worker_only_raises_the_threshold_of_the_collector(before, asked, after):
     original = gc.get_threshold()
     gc.set_threshold(before)
     try:
         with Node() as node:
-            worker = clusterd.Worker(node.client, gc_threshold=asked)
+            worker = clusterd.Worker(node.client, **{} if asked is ... else {"gc_threshold": asked})
             worker.task("Threshold")(lambda: gc.get_threshold())
             node.serve(worker)
             assert node.client.run("Threshold", timeout=60) == [after, *original[1:]]

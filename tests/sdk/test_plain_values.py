@@ -4,14 +4,17 @@ import collections
 import dataclasses
 import datetime
 import enum
+import json
+import math
 import os
 import random
+import struct
 import threading
 from typing import Any
 
 import clusterd
 import pytest
-from clusterd.json_text import PlainText, encode_value, parse_json
+from clusterd.json_text import PlainText, encode, encode_value, parse_json
 from clusterd.sending import pack, unpack_exact
 from clusterd.testing import Node
 from released_sdk import fate, record, released  # noqa: F401
@@ -76,6 +79,22 @@ def test_the_result_of_a_run_arrives_equal_whichever_release_has_recorded_it(rel
             plain += 1
             assert repr(texts[1].read()) == repr(value) and texts[1] == texts[0], seed
     assert plain > 0
+
+
+def test_msgspec_writes_and_reads_every_number_and_character_as_json_does():
+    chance = random.Random(1)
+    floats = [struct.unpack("d", chance.randbytes(8))[0] for _ in range(3000)]
+    floats += [chance.uniform(-1, 1) * 10 ** chance.randrange(-6, 18) for _ in range(3000)]
+    floats += [math.nextafter(10.0 ** power, side) for power in range(-323, 309) for side in (0, math.inf)]
+    integers = [sign * 2 ** power + near for power in range(200) for sign in (1, -1) for near in (-1, 0, 1)]
+    text = "".join(map(chr, [*range(0xd800), *range(0xe000, 0x10100), 0x10ffff]))
+    for value in [*filter(math.isfinite, floats), *integers, text, {text: floats[3000:]}]:
+        written = encode(value)
+        assert written.decode() == json.dumps(value, ensure_ascii=False, separators=(",", ":"))
+        assert repr(parse_json(written)) == repr(parse_json(json.dumps(value))) == repr(value)
+    numbers = [f"{chance.getrandbits(90)}.{chance.getrandbits(90)}e{chance.randrange(-360, 300)}" for _ in range(3000)]
+    for written in [*numbers, "1e400", "-0", "-0.0", "1E2", r'"\ud800"', r'"\/\u00E9"', '{"a":1,"b":2,"a":3}']:
+        assert repr(parse_json(written)) == repr(json.loads(written))
 
 
 def test_each_start_of_many_has_the_arguments_that_were_yielded():

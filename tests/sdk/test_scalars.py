@@ -12,7 +12,6 @@ import numpy
 import pandas
 import pydantic
 import pytest
-from clusterd import converters
 from clusterd.sending import pack, pack_bare, pack_exact, unpack_exact
 from clusterd.testing import Simulation
 from support import Journal
@@ -57,8 +56,7 @@ def test_a_missing_value_is_null_in_records_and_needs_an_optional_type():
         pack(pandas.NaT, "it", datetime.datetime)
 
 
-def test_a_converter_wins(monkeypatch):
-    monkeypatch.setattr(converters, "_registered", {})
+def test_a_converter_wins(own_converters):
     clusterd.register_converter(numpy.int64, str, numpy.int64)
     clusterd.register_converter(type(pandas.NaT), str, pandas.Timestamp)
     assert pack([numpy.int64(7), pandas.NaT], "it").data == ["7", "NaT"]

@@ -12,7 +12,7 @@ check() {
 	local python=${AGENTS_PYTHON:-$PWD/build/openai-agents-$1/bin/python}
 	if [ -z "${AGENTS_PYTHON:-}" ] && [ ! -x "build/openai-agents-$1/bin/pytest" ]; then
 		quietly build/agents.log python3 -m venv "build/openai-agents-$1"
-		quietly build/agents.log "$python" -m pip install "openai-agents==$1" pytest "${@:3}"
+		quietly build/agents.log "$python" -m pip install "openai-agents==$1" msgspec pytest "${@:3}"
 	fi
 	tests/agents/run.sh "$PWD/build/dev/src/daemon/clusterd" "$PWD/build/dev/tools/clusterctl/clusterctl" "$python" \
 		"$PWD/$2/node_modules"

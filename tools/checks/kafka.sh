@@ -19,10 +19,10 @@ for version in 4.4.0 3.9.2; do
 	END
 	quietly build/kafka.log mvn --batch-mode -f "$jars/pom.xml" dependency:copy-dependencies -DoutputDirectory="$jars"
 done
-if [ ! -x "$place/python/bin/pytest" ]; then
+if ! "$place/python/bin/python3" -c 'import msgspec, pytest' 2>/dev/null; then
 	tools/bootstrap --python
 	python3 -m venv "$place/python"
-	quietly build/kafka.log "$place/python/bin/pip" install confluent-kafka pytest
+	quietly build/kafka.log "$place/python/bin/pip" install confluent-kafka msgspec pytest
 fi
 
 build dev clusterd clusterctl extension_kafka kafka_mock kafka_lag

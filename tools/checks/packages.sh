@@ -12,12 +12,15 @@ dist=${CLUSTERD_DIST:-dist}
 work=$(mktemp -d /var/tmp/clusterd-packages.XXXXXX)
 trap 'rm -rf --one-file-system "$work"' EXIT
 system=$work/system
+tools/bootstrap --python
+quietly build/packages.log python3 -m pip download --dest "$work/index" msgspec
 
-# Adds the manual, the tests and dist/, but no source.
+# Adds the manual, the tests, dist/ and index/, but no source.
 furnish() {
 	mkdir -p "$system"/{disposable,home/user}
 	cp -r --parents README.md docs/operations/install.md tests/{install,docs,cluster/lib/node.sh,unpacked_servers.sh} "$system/disposable"
 	cp -r "$dist/." "$system/home/user/dist"
+	cp -r "$work/index" "$system/home/user"
 	chown -R 1000:1000 "$system/home/user"
 }
 

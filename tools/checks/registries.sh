@@ -11,7 +11,7 @@ tools=$PWD/build/registries
 install_tools() {
 	python3 -m venv "$tools" &&
 		"$tools/bin/pip" install auditwheel twine uv pypiserver &&
-		"$tools/bin/pip" download --dest "$tools/setuptools" setuptools &&
+		"$tools/bin/pip" download --dest "$tools/index" setuptools msgspec &&
 		npm install --prefix "$tools" --no-audit --no-fund --ignore-scripts pnpm@12 verdaccio@6.10 &&
 		touch "$tools/installed"
 }

@@ -13,6 +13,8 @@ import time
 import uuid
 from typing import Any, Awaitable, Callable, Mapping, Sequence
 
+import msgspec.json
+
 from .calls import RESUMPTION, Attempt, Call, Job, Result, Runner, failure
 from .cancellation import is_delayed
 from .client import Client
@@ -22,7 +24,7 @@ from .comparison import Comparison
 from .definitions import Definition
 from .errors import MESSAGE_CHARACTERS, Blocked, Error, UnreadableValueError, storable
 from .execution import Command, Entry, Execution, replay
-from .json_text import TypedText, encode, encode_packed, encode_plain, encode_value
+from .json_text import TypedText, encode, encode_packed, encode_plain, sendable
 from .logs import Log, log
 from .middleware import around_step
 from .operations import Operation
@@ -67,8 +69,9 @@ def _encode_result(execution: Execution, operation: Operation[Any], kept: list[b
     if operation.hint is not Any:
         return encode_packed(pack_result(value, operation.hint))
     if type(value) in NUMBERS:
-        return encode(value)
-    kept.append(encode_plain(value) or encode_value(pack_exact(value, execution.definition.scope, "the result")))
+        return msgspec.json.encode(value)
+    scope = execution.definition.scope
+    kept.append(encode_plain(value) or sendable(msgspec.json.encode(pack_exact(value, scope, "the result"))))
     return kept[0]
 
 

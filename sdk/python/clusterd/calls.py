@@ -10,8 +10,6 @@ import hashlib
 import inspect
 import logging
 import math
-import shutil
-import tempfile
 import threading
 import time
 import types
@@ -43,6 +41,8 @@ from .step_loop import StepLoop
 from .streams import Output, Sender, Stream
 from .threads import ParallelThreads, in_thread
 from .timeouts import Timeouts
+lazy import shutil
+lazy import tempfile
 lazy from .operations import Operation
 
 SLOT_WAIT_SECONDS = 0.1

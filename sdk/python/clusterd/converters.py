@@ -1,5 +1,6 @@
 """The user's own conversions, for classes that have no JSON form."""
 
+import functools
 from typing import Any, Callable, NamedTuple
 
 
@@ -11,6 +12,12 @@ class Converter(NamedTuple):
 
 _registered: dict[type, Converter] = {}
 on_register: list[Callable[[], None]] = []  # These clear the caches that depend on the converters.
+
+
+def cached[T](derive: Callable[[Any], T]) -> Callable[[Any], T]:
+    """Keeps what is derived from each class, until another converter is registered."""
+    on_register.append((kept := functools.lru_cache(maxsize=1024)(derive)).cache_clear)
+    return kept
 
 
 def register_converter[T](cls: type[T], encode: Callable[[T], Any], decode: Callable[[Any], T]) -> None:

@@ -16,7 +16,7 @@ import typing
 import weakref
 from typing import Any, Callable, Mapping, NamedTuple, Protocol, Sequence
 
-from . import values
+from . import limits, values
 from .annotations import hints_of, signature_of
 from .converters import converter_for
 from .directories import Directory
@@ -267,10 +267,11 @@ def _type(hint: Any, enclosing: tuple[Any, ...]) -> Any:
     """Returns the cluster's closest type. The worker checks the rest when it converts the value."""
     if hint is Any or hint in (object, None, type(None)) or hint in enclosing or isinstance(hint, typing.TypeVar):
         return "json"
-    if hasattr(hint, "__supertype__") or hasattr(hint, "__value__"):
-        return _type(getattr(hint, "__supertype__", None) or hint.__value__, (*enclosing, hint))
+    if (meant := values.unaliased(hint)) is not hint:
+        return _type(meant, (*enclosing, hint))
     kind, parts = typing.get_origin(hint) or hint, typing.get_args(hint)
     if kind is typing.Annotated:
+        limits.require_applicable(parts[0], parts[1:])
         return _type(parts[0], enclosing)
     if converter_for(kind):
         return "json"
@@ -282,7 +283,10 @@ def _type(hint: Any, enclosing: tuple[Any, ...]) -> Any:
         choices = to_json(list(parts or typing.cast(Any, kind)))
         return {"enum": choices} if choices and all(isinstance(choice, str) for choice in choices) else "json"
     if values.fields(kind) is not None:
-        return _record(kind, (*enclosing, hint))
+        declared, others = _record(kind, (*enclosing, hint)), values.extra_items(hint)
+        if others is not typing.Never:
+            _type(others, (*enclosing, hint))
+        return declared if others is Any else "json"  # The cluster would drop the other members of a TypedDict.
     inner = [_type(part, enclosing) for part in parts if part is not Ellipsis and part is not values.NONE]
     if kind is typing.Union:
         return {"optional": inner[0]} if len(inner) == 1 and inner[0] != "json" else "json"

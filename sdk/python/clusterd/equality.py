@@ -35,7 +35,7 @@ def require_equal(sent: Any, got: Any) -> None:
         if not is_same(converter.encode(sent), converter.encode(got)) or _is_unequal(sent, got):
             raise Loss(f" would change: the converter for {kind.__name__} does not restore it")
     elif records.is_record(sent):
-        if records.generic_parts(kind)[0] is not records.generic_parts(type(got))[0]:
+        if type(got) is not kind and records.generic_parts(kind)[0] is not records.generic_parts(type(got))[0]:
             raise _other_class(sent, got)
         _require_equal_records(sent, got)
     elif isinstance(sent, _SEQUENCES) and isinstance(got, _SEQUENCES):

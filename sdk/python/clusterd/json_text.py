@@ -1,35 +1,31 @@
 """Writes and reads the JSON text of values and messages, within the limits of a node."""
 
+import contextlib
 import decimal
-import importlib
 import json
 from typing import Any
 
-from .records import is_plain, is_plain_within
+import msgspec.json
+
+from .records import ATOMS, is_plain
 from .sending import Packed, has_marks
 from .writing import to_json
 
 INLINE_BYTES = (8 << 20) + 1024  # The largest value_max, and the command around the value.
 VALUE_BYTES = (64 << 20) + 1024  # The same for a value that goes into a stored file.
 VALUE_DEPTH = 100
+TAB, BACKSLASH = b"\t\\"  # The search for one byte is much faster than that for a sequence.
 
-_encoder = json.JSONEncoder(allow_nan=False, ensure_ascii=False, separators=(",", ":"), default=to_json)
-_plain_encoder = json.JSONEncoder(allow_nan=False, ensure_ascii=False, separators=(",", ":"), check_circular=False)
 _AS_BRACKETS = bytes.maketrans(b"{}", b"[]")
 _NOT_STRUCTURE = bytes(set(range(256)).difference(b'[]{}"'))
-FIXED_FLOATS = 1e-4, 1e16  # `json` writes other floats with an exponent, and in another way than msgspec.
-
-try:
-    msgspec: Any = importlib.import_module("msgspec.json")
-except ModuleNotFoundError:
-    msgspec = None
+FIXED_FLOATS = 1e-4, 1e16  # `repr` writes other floats with an exponent, and in another way than msgspec.
 
 
 class PlainText(bytes):
     """The JSON of a plain value. The garbage collector does not traverse it, as it would a copy of the value."""
 
     def read(self) -> Any:
-        return msgspec.decode(self) if msgspec else json.loads(self.decode())
+        return msgspec.json.decode(self)
 
 
 class TypedText(bytes):
@@ -46,36 +42,46 @@ def encode_packed(packed: Packed) -> bytes:
     return text
 
 
+def _prepared(value: Any) -> Any:
+    """Leaves msgspec only JSON's own types. Floats keep the spelling of `repr`, because some texts are hashed."""
+    kind, (low, high) = type(value), FIXED_FLOATS
+    if kind is float:
+        return value if low <= abs(value) < high else msgspec.Raw(json.dumps(value, allow_nan=False))
+    if kind is list:
+        return [item if type(item) is float and low <= abs(item) < high else _prepared(item) for item in value]
+    if kind is dict and {str}.issuperset(map(type, value)):
+        return {key: _prepared(item) for key, item in value.items()}
+    return value if kind in ATOMS else _prepared(to_json(value))
+
+
 def encode(value: Any) -> bytes:
-    if type(value) is int:  # The encoder takes several times as long to set itself up.
-        return b"%d" % value
+    if is_plain(value, FIXED_FLOATS):
+        return msgspec.json.encode(value)
     if has_marks(value):  # It passes on a stored value.
         from .legacy import marks
-        return marks.write(value, _encoder.encode).encode()
-    return _encoder.encode(value).encode()
+        return marks.write(value, lambda part: encode(part).decode()).encode()
+    return msgspec.json.encode(_prepared(value))
 
 
 def encode_value(value: Any) -> bytes:
     """Also refuses what would make a node refuse the whole request that carries the value."""
-    return _sendable(encode(value))
+    return encode_plain(value) or sendable(encode(value))
 
 
 def encode_plain(value: Any) -> PlainText | None:
     """Returns the same JSON, or None unless the value needs no conversion and a node accepts it."""
-    try:
-        if msgspec and is_plain_within(value, FIXED_FLOATS):
-            return PlainText(_sendable(msgspec.encode(value)))
-        return PlainText(_sendable(_plain_encoder.encode(value).encode())) if is_plain(value) else None
-    except (ValueError, RecursionError):
-        return None
+    with contextlib.suppress(ValueError):
+        if (is_fixed := is_plain(value, FIXED_FLOATS, VALUE_DEPTH)) or is_plain(value, None, VALUE_DEPTH):
+            return PlainText(sendable(msgspec.json.encode(value if is_fixed else _prepared(value)), is_shallow=True))
+    return None
 
 
-def _sendable(text: bytes) -> bytes:
+def sendable(text: bytes, is_shallow: bool = False) -> bytes:
     if len(text) > VALUE_BYTES:
         raise ValueError(f"it has {len(text)} bytes, but the limit is 64 MiB; use a file")
-    if b"\\" in text and b"\\u0000" in text and b"\\u0000" in text.replace(b"\\\\", b""):
+    if BACKSLASH in text and b"\\u0000" in text and b"\\u0000" in text.replace(b"\\\\", b""):
         raise ValueError("text cannot contain the character NUL; use bytes")
-    if len(text) > 2 * VALUE_DEPTH and _is_too_deep(text):
+    if not is_shallow and len(text) > 2 * VALUE_DEPTH and _is_too_deep(text):
         raise ValueError(f"it is nested more than {VALUE_DEPTH} levels deep")
     return text
 
@@ -103,11 +109,11 @@ def _integer(digits: str) -> int | decimal.Decimal:
 
 def parse_json(text: bytes | str) -> Any:
     """The holder of a link chooses some of the text, so an integer with too many digits becomes a Decimal."""
-    text = text if isinstance(text, str) else text.decode()
-    if "\t" in text and " \t " in text:  # The search for one character is much faster.
+    text = text.encode() if isinstance(text, str) else text
+    if TAB in text and b" \t " in text:
         from .legacy import marks
-        return marks.read(text, parse_int=_integer)
+        return marks.read(text.decode(), parse_int=_integer)
     try:
-        return json.loads(text)
-    except ValueError:
-        return json.loads(text, parse_int=_integer)  # This is slower. It raises again if the text is not JSON.
+        return msgspec.json.decode(text)
+    except msgspec.DecodeError:  # A node also accepts numbers of any size, and half of a surrogate pair.
+        return json.loads(text.decode(), parse_int=_integer)

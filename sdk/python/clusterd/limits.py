@@ -1,17 +1,28 @@
-"""Has the limits in an annotation such as Annotated[int, Field(gt=0)] checked by the library that defines them."""
+"""Has the limits in an annotation such as Annotated[int, Field(gt=0)] checked by the library that defines them.
 
+It also follows pydantic's discriminators.
+"""
+
+import contextlib
 import contextvars
-import importlib
+import enum
+import itertools
+import pathlib
+import typing
 from typing import Annotated, Any, Callable, Sequence
 
-from .values import Refusal
+import msgspec
+
+from .values import Refusal, alternatives, unaliased
+lazy import pydantic
 
 type Check = Callable[[Any], Any]
 
-BUILTINS = (int, float, str, bytes, list, tuple, set, frozenset, dict)
+BUILTINS = (int, float, str, bytes, list, tuple, set, frozenset, dict, bool)
 CHECKS_KEPT = 1024
 
 _are_enforced = contextvars.ContextVar("are_limits_enforced", default=False)
+are_enforced = _are_enforced.get
 _checks: dict[tuple[int, type], tuple[Any, list[Check]]] = {}  # An entry holds its annotation, whose id is the key.
 
 
@@ -24,19 +35,54 @@ def enforcing[T](function: Callable[..., T], *arguments: Any) -> T:
         _are_enforced.reset(token)
 
 
-def _make_check(kind: type, limit: Any) -> Check | None:
-    name = type(limit).__module__.partition(".")[0]
-    if name not in ("pydantic", "annotated_types", "msgspec"):
-        return None
-    library: Any = importlib.import_module("pydantic" if name == "annotated_types" else name)
+def _is_of_pydantic(metadata: Any, name: str) -> bool:
+    return type(metadata).__name__ == name and type(metadata).__module__.startswith("pydantic.")
+
+
+def _make_check(kind: Any, limit: Any) -> Check | None:
+    library, annotated = type(limit).__module__.partition(".")[0], typing.cast(Any, Annotated)
     base = kind if kind in BUILTINS or kind.__module__ in ("decimal", "datetime", "uuid") else Any
-    if name == "msgspec":
-        return lambda value: library.convert(value, Annotated[base, limit])
-    if not hasattr(library, "TypeAdapter") or type(limit).__module__.startswith("pydantic.v1"):
-        raise TypeError("it is a limit of pydantic 1; use pydantic 2")
-    parts = limit.metadata if isinstance(limit, library.fields.FieldInfo) else [limit]
-    annotated: Any = Annotated
-    return library.TypeAdapter(annotated[(base, *parts)]).validate_python if parts else None
+    if library == "msgspec":
+        return lambda value: msgspec.convert(value, annotated[base, limit])
+    if library not in ("pydantic", "annotated_types") or _is_of_pydantic(limit, "Discriminator"):
+        return None
+    if not hasattr(pydantic, "TypeAdapter") or type(limit).__module__.startswith("pydantic.v1"):
+        raise Refusal("it is a limit of pydantic 1; use pydantic 2")
+    parts = limit.metadata if isinstance(limit, pydantic.fields.FieldInfo) else [limit]
+    base = pathlib.Path if issubclass(kind, pathlib.Path) else kind if issubclass(kind, enum.Enum) else base
+    return pydantic.TypeAdapter(annotated[base, *parts]).validate_python if parts else None
+
+
+def require_applicable(hint: Any, limits: Sequence[Any]) -> None:
+    """Raises TypeError for metadata that would refuse every value of its type."""
+    kinds = [typing.get_origin(each) or each for each in alternatives(hint) if each is not type(None)]
+    for kind, limit in itertools.product([each for each in kinds if isinstance(each, type)][:1], limits):
+        try:
+            with contextlib.suppress(Refusal):
+                _make_check(kind, limit)
+        except Exception as error:
+            raise TypeError(f"{limit!r} does not apply to {kind.__name__} outside of a model: {error}") from None
+
+
+def discriminator_in(limits: Sequence[Any]) -> Callable[[Any], Any] | None:
+    """Returns the function of a Discriminator. A union needs no help with one that names a Literal field."""
+    for each in limits:
+        each = each.discriminator if _is_of_pydantic(each, "FieldInfo") and hasattr(each, "metadata") else each
+        if _is_of_pydantic(each, "Discriminator") and callable(each.discriminator):
+            return typing.cast(Callable[[Any], Any], each.discriminator)
+    return None
+
+
+def chosen(discriminator: Callable[[Any], Any], value: Any, union: Any) -> Any:
+    """Returns the alternative with the Tag that the discriminator gives for the value."""
+    try:
+        tag = discriminator(value)
+    except Exception as error:
+        raise Refusal(f" cannot be read: its discriminator raised {error!r}") from error
+    for choice in map(unaliased, typing.get_args(unaliased(union))):
+        if any(_is_of_pydantic(each, "Tag") and each.tag == tag for each in getattr(choice, "__metadata__", ())):
+            return choice
+    raise Refusal(f" has the tag {tag!r:.80}, which no alternative of its union has")
 
 
 def check(value: Any, hint: Any, limits: Sequence[Any]) -> None:

@@ -17,7 +17,6 @@ import collections
 import contextvars
 import dataclasses
 import functools
-import json
 import math
 import os
 import re
@@ -26,6 +25,8 @@ import threading
 import time
 import uuid
 from typing import Any, Callable, Collection, Mapping
+
+import msgspec.json
 
 from .activations import Workflows, read_journal
 from .calls import Call, Result, Runner, failure, render
@@ -54,7 +55,6 @@ UNTAKEN_SECONDS = 20.0
 HOLD_SECONDS = 0.25  # Between the polls of a worker that has ended, while code that has timed out still runs.
 SLOWEST_BYTES_PER_SECOND = 1 << 16
 
-_encode_fixed = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False).encode  # For JSON without values.
 _ESCAPED_PRINTABLE = re.compile(rb"\\u00[2-7]")
 
 
@@ -397,8 +397,8 @@ class Poller:
             members["logs"] = logs
         if self._target:
             members["concurrency"] = 0
-        results = b",".join([render(_encode_fixed(each).encode(), self._held[each].result or b"") for each in batch])
-        head = _encode_fixed(members).encode()[:-1]
+        results = b",".join([render(msgspec.json.encode(each), self._held[each].result or b"") for each in batch])
+        head = msgspec.json.encode(members)[:-1]
         body = b'%b,%b,"results":[%b]}' % (head, self._details, results)
         may_be_last = draining and not self._polls
         poll = _Poll(self._pinned.node, batch, may_be_last, large, self._pauses.count(), logging)

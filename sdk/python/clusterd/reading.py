@@ -18,6 +18,7 @@ from typing import Any, Callable, Iterable, Iterator, Mapping, Sequence
 from . import converters, limits, records, unions, values
 from .reading_records import Node, RecordReader, find_subclass, name_matches, require_no_sibling, wrong
 from .records import ATOMS
+from .shapes import shape_of
 from .values import AGAIN, ENCODINGS, NONE, OWN, Refusal
 from .writing import Type, to_json
 
@@ -36,15 +37,16 @@ def _plan(hint: Any) -> tuple[Any, Callable[..., Any], Any, tuple[Any, ...]]:
     method: Callable[..., Any] = Reader._other
     if isinstance(hint, typing.TypeVar):
         method = Reader._variable
-    elif hasattr(hint, "__supertype__") or hasattr(hint, "__value__"):  # A NewType, or a `type` statement.
-        method, parts = Reader._annotated, (getattr(hint, "__supertype__", None) or hint.__value__,)
+    elif (meant := values.unaliased(hint)) is not hint:
+        method, parts = Reader._annotated, (meant,)
     elif kind is typing.Annotated:
         method = Reader._annotated
     elif converters.converter_for(kind):
         method = Reader._converted
     elif kind is typing.Union:
         method, parts = Reader._union, tuple(each for each in parts if each is not NONE)
-        kind = len(parts) < len(typing.get_args(hint))
+        flat = [(each, values.alternatives(each)[0]) for choice in parts for each in _choices_in(choice)]
+        kind = len(parts) < len(typing.get_args(hint)), [(each, typing.get_origin(bare) or bare) for each, bare in flat]
     elif kind is typing.Literal:
         method = Reader._literal
     elif kind is None or (type(kind) is type and kind in ATOMS):
@@ -100,11 +102,15 @@ class Reader(RecordReader):
         if found is None:
             return data
         if isinstance(found, str):
-            if found == AGAIN:
-                self.is_whole = False
-                return AGAIN_MARK
-            return _decode(data, found) if found in ENCODINGS else data
+            if found in ENCODINGS:
+                return _decode(data, found)
+            self.is_whole &= found != AGAIN
+            return AGAIN_MARK if found == AGAIN else data
+        if with_classes and found in self._members_named:
+            return self._members_named[found]
         node = self.nodes[found]
+        if with_classes and found in self._unchanged:
+            return self._restore(data, node, self._unchanged[found])
         name = node["is"]
         if name in CLASSES:
             return self._instance(data, found, node) if with_classes else data
@@ -130,7 +136,10 @@ class Reader(RecordReader):
             return self._decode_with(converter, data, node)
         kind = self.find_class(node)
         if node["is"] == "enum":
-            return self._enum(data, found, kind, kind, (), True)
+            member = self._enum(data, found, kind, kind, (), True)
+            return self._members_named.setdefault(found, member) if "names" in node else member
+        if node["class"] == (shape := shape_of(kind)).name and self._is_unchanged(node, shape):
+            return self._restore(data, node, self._unchanged.setdefault(found, shape))
         return self._record(data, found, kind, kind, (), True)
 
     def _natural_mapping(self, data: Any, node: Node, with_classes: bool) -> Any:
@@ -140,7 +149,7 @@ class Reader(RecordReader):
         )
         if "factory" in node:
             return collections.defaultdict(values.FACTORIES[node["factory"]], members)
-        return values.DICTIONARIES[node["class"]](members) if "class" in node else members
+        return (frozendict if "frozen" in node else values.DICTIONARIES[node.get("class", "dict")])(members)
 
     def _items(self, data: Any, node: Node, read: Callable[[Any, Type, int], Any]) -> list[Any]:
         items: list[Any] = []
@@ -170,9 +179,13 @@ class Reader(RecordReader):
         return self.natural(data, found, True)
 
     def _annotated(self, data: Any, found: Type, hint: Any, kind: Any, parts: Any, strict: bool) -> Any:
-        value = self.read(data, found, parts[0], strict)
-        if len(parts) > 1 and not self.in_model:
-            limits.check(value, hint, parts[1:])
+        if len(parts) == 1 or self.in_model:
+            return self.read(data, found, parts[0], strict)
+        choice = parts[0]
+        if (discriminator := limits.discriminator_in(parts[1:])) and self.node(found).get("is") not in CLASSES:
+            self.has_converted = True
+            choice = limits.chosen(discriminator, self.natural(data, found, False), parts[0])
+        limits.check(value := self.read(data, found, choice, strict), hint, parts[1:])
         return value
 
     def _decode_with(self, converter: converters.Converter, data: Any, node: Node) -> Any:
@@ -302,17 +315,22 @@ class Reader(RecordReader):
         if type(data) is not dict or type(found) is str or name not in ("dict", "record", "model", "converted"):
             raise self._wrong(data, found, hint)
         key_hint, item_hint = parts if len(parts) == 2 and known is None else (Any, Any)
+        item_hint = item_hint if known is None else values.extra_items(hint)
         variables = dict(zip(getattr(kind, "__parameters__", ()), parts))
         hints = {key: values.substitute(each, variables) for key, (each, _) in (known or {}).items()}
         for key in [key for key, (_, is_required) in (known or {}).items() if is_required and key not in data]:
             raise Refusal(f" lacks the field {key} of {kind.__name__}")
+        for key in [key for key in data if key not in hints] if item_hint is typing.Never else ():
+            raise Refusal(f"[{key!r:.80}] is not a field of {kind.__name__}, which is closed")
+        build = frozendict if kind is frozendict else dict
+        self.has_converted |= build is frozendict
         if known is None and item_hint is Any and key_hint in (Any, str) and (found is None or name != "dict"):
-            return dict(data)  # A record becomes the JSON that SQL shows.
-        node = node if name in ("dict", "record") else PLAIN
-        return self._members(
-            data, node, lambda key, each: self._key(key, each, key_hint, strict),
+            return build(data)  # A record becomes the JSON that SQL shows.
+        return build(self._members(
+            data, node if name in ("dict", "record") else PLAIN,
+            lambda key, each: self._key(key, each, key_hint, strict),
             lambda key, item, each: self.read(item, each, hints.get(key, item_hint), strict or name == "record"),
-        )
+        ))
 
     def _key(self, key: str, found: Type, hint: Any, strict: bool) -> Any:
         if (node := self.node(found)).get("is") == "key" and hint is not Any:
@@ -328,7 +346,8 @@ class Reader(RecordReader):
             except (Refusal, ValueError):
                 raise refusal from None
 
-    def _union(self, data: Any, found: Type, hint: Any, is_optional: bool, choices: Any, strict: bool) -> Any:
+    def _union(self, data: Any, found: Type, hint: Any, kind: Any, choices: Any, strict: bool) -> Any:
+        is_optional, flat = kind
         if data is None and found is None and is_optional:
             return None
         if len(choices) == 1:
@@ -340,7 +359,7 @@ class Reader(RecordReader):
             return self.for_validation(data)
         node = self.node(found)
         if node.get("is") in CLASSES:
-            return self._named_choice(data, found, hint, choices)
+            return self._named_choice(data, found, hint, flat)
         fitting = []
         for choice in choices:
             try:
@@ -355,12 +374,10 @@ class Reader(RecordReader):
         unions.require_clear(data, fitting[0], hint, lambda given, choice: self.read(given, found, choice, strict))
         return fitting[0]
 
-    def _named_choice(self, data: Any, found: Type, hint: Any, choices: Sequence[Any]) -> Any:
-        """A class of another name is taken only if a Literal field shows that it is meant."""
+    def _named_choice(self, data: Any, found: Type, hint: Any, flat: Sequence[tuple[Any, Any]]) -> Any:
+        """`flat` has each alternative and its class. One of another name needs a Literal field to show its meaning."""
         name = self.node(found)["class"]
-        flat = [each for choice in choices for each in _choices_in(choice)]
-        kinds = [typing.get_origin(bare) or bare for bare in (values.alternatives(each)[0] for each in flat)]
-        classes = [(each, kind) for each, kind in zip(flat, kinds) if isinstance(kind, type) and kind is not object]
+        classes = [(each, kind) for each, kind in flat if isinstance(kind, type) and kind is not object]
         tests: list[Callable[[Any], Any]] = [
             lambda kind: values.class_name(kind) == name, lambda kind: name_matches(kind, name, self.scope),
             lambda kind: find_subclass(kind, name) and kind not in ATOMS,
@@ -369,8 +386,7 @@ class Reader(RecordReader):
             if named := [each for each, kind in classes if matches(kind)]:
                 break
         fitting, refusals = [], []
-        others = [each for each, kind in zip(flat, kinds) if not unions.is_class(kind) or unions.has_literal(kind)]
-        for choice in named or others:
+        for choice in named or [each for each, kind in flat if not unions.is_class(kind) or unions.has_literal(kind)]:
             try:
                 fitting.append(self.read(data, found, choice, True))
             except Refusal as refusal:
@@ -384,8 +400,8 @@ class Reader(RecordReader):
 
 
 def _choices_in(hint: Any) -> Iterator[Any]:
-    inner = values.alternatives(getattr(hint, "__supertype__", None) or getattr(hint, "__value__", hint))
-    return iter(inner if len(inner) > 1 or not typing.get_origin(hint) else [hint])
+    inner = values.alternatives(meant := values.unaliased(hint))
+    return iter(inner if len(inner) > 1 or not typing.get_origin(hint) else [meant])
 
 
 def _is_as_sent(data: Any, value: Any, node: Node) -> bool:

@@ -5,7 +5,7 @@ import json
 import sys
 from typing import Any, Iterable, Mapping
 
-from . import records, rows, unions, values
+from . import limits, records, rows, unions, values
 from .comparison import records_with_data
 from .equality import is_same
 from .records import UNREADABLE
@@ -67,6 +67,8 @@ class RecordReader:
         self.has_converted = self.has_run_code = self.has_new_fields = self.in_model = False
         self.is_whole, self.widened = True, ""
         self._hints, self._classes, self._is_sender = hints, dict(classes), bool(classes)
+        self._unchanged: dict[Type, Shape] = {}  # The types of trusted records whose class is as it was recorded.
+        self._members_named: dict[Type, Any] = {}  # The member of an enum that each type names.
         self._unvalidated, self._lost, self._new = 0, "", ""
 
     def read(self, data: Any, found: Type, hint: Any, strict: bool) -> Any:
@@ -110,22 +112,18 @@ class RecordReader:
         variables = dict(zip(getattr(kind, "__parameters__", ()), parts)) if parts else NO_NODE
         outer, self.in_model = self.in_model, shape.is_model
         try:
-            if name == "record" and not shape.is_root or (name == "record" and "declared" in node):
-                record = self._resolve(data, node, shape, variables)
-            elif shape.is_model and (name == "model" or (found is None and not strict)):
+            if name == "record" and (not shape.is_root or "declared" in node):
+                return self._resolve(data, node, shape, variables)
+            if shape.is_model and (name == "model" or (found is None and not strict)):
                 return self._validate_json(data, node, shape)
-            elif shape.is_root:
+            if shape.is_root:
                 members = {shape.fields[0]: node["of"] if name == "root" else found}
-                record = self._resolve({shape.fields[0]: data}, {"members": members}, shape, variables)
-            elif name in ("dict", "list", "tuple") or (found is None and not strict):
+                return self._resolve({shape.fields[0]: data}, {"members": members}, shape, variables)
+            if name in ("dict", "list", "tuple") or (found is None and not strict):
                 return self._from_members(data, node, shape, variables)
-            else:
-                raise wrong(data, hint, values.short_name(node.get("class", "")))
+            raise wrong(data, hint, values.short_name(node.get("class", "")))
         finally:
             self.in_model = outer
-        if shape.has_relationships:
-            rows.guard_relationships(record)
-        return record
 
     def _shape_for(self, name: str, declared: Shape) -> Shape:
         if declared.kind.__name__.partition("[")[0] == values.short_name(name):
@@ -175,7 +173,7 @@ class RecordReader:
         return model
 
     def _from_members(self, data: Any, node: Node, shape: Shape, variables: Mapping[Any, Any]) -> Any:
-        """Members that the class does not have are ignored, as webhooks need it."""
+        """Unknown members are ignored, as webhooks need it, unless one may be a dataclass's field that is misspelt."""
         self.has_converted = True
         types = node.get("members", NO_NODE)
         if shape.is_tuple and type(data) is list:
@@ -193,25 +191,39 @@ class RecordReader:
                     fields[key] = self.read(part, found, values.substitute(hints[name], variables), False)
             except Refusal as refusal:
                 raise refusal.within(f".{name or key}")
-        for field in () if shape.is_model else shape.fields:
-            if field not in fields and shape.is_required(field):
-                raise Refusal(f" lacks the field {field} of {shape.kind.__name__}")
+        absent = [] if shape.is_model else [name for name in shape.fields if name not in fields]
+        for name in filter(shape.is_required, absent):
+            raise Refusal(f" lacks the field {name} of {shape.kind.__name__}")
+        if absent and not shape.is_tuple and limits.are_enforced():
+            unknown = [key for key in data if key not in fields and key != UNREADABLE]
+            defaulted = [name for name in absent if shape.kind.__dataclass_fields__[name].init]
+            if unknown and defaulted:
+                raise Refusal(f".{unknown[0]} is not a field of {shape.kind.__name__}, and {defaulted[0]} would take "
+                              "its default; correct the name, or send every field")
         return self._construct(shape, fields, data)
 
     # A record with the fields that its sender had
 
+    def _is_unchanged(self, node: Node, shape: Shape) -> bool:
+        return self.trusts and node.get("declared") == shape.declared and tuple(node["members"]) == shape.fields
+
+    def _restore(self, data: Any, node: Node, shape: Shape) -> Any:
+        fields = {}
+        try:
+            for name, found in node["members"].items():
+                if found == OWN:
+                    fields[name] = records.as_declared(shape.kind, name, data[name])
+                else:
+                    fields[name] = data[name] if found is None else self.natural(data[name], found, True)
+        except Refusal as refusal:
+            raise refusal.within(f".{name}")
+        return self._finish(shape.restore(fields), node, shape, ())
+
     def _resolve(self, data: Any, node: Node, shape: Shape, variables: Mapping[Any, Any]) -> Any:
         members = node["members"]
         data = dict(zip(members, data)) if type(data) is list else data
-        if self.trusts and node.get("declared") == shape.declared and tuple(members) == shape.fields and not variables:
-            fields = {}
-            for name, found in members.items():
-                try:
-                    part = data[name]
-                    fields[name] = part if found is None else self._kept(part, found, shape, name)
-                except Refusal as refusal:
-                    raise refusal.within(f".{name}")
-            return self._finish(shape.restore(fields), node, shape, ())
+        if self._is_unchanged(node, shape) and not variables:
+            return self._restore(data, node, shape)
         fields, loose, gone = self._read_fields(data, node, shape, variables)
         new = [name for name in shape.fields if name not in fields and name not in shape.excluded]
         self._lost = f"{shape.kind.__name__} would lose the recorded field {gone[0]}" if gone else self._lost
@@ -227,13 +239,10 @@ class RecordReader:
             except Refusal as refusal:
                 raise refusal.within(f".{key}")
         absent = [name for name in shape.fields if name not in fields]
-        for name in [each for each in absent if shape.is_required(each)]:
+        for name in filter(shape.is_required, absent):
             raise Refusal(f" lacks the field {name} of {shape.kind.__name__}")
         self.has_converted |= bool(absent)
         return self._finish(self._build(shape, fields, loose, absent, data), node, shape, absent)
-
-    def _kept(self, data: Any, found: Type, shape: Shape, name: str) -> Any:
-        return records.as_declared(shape.kind, name, data) if found == OWN else self.natural(data, found, True)
 
     def _read_fields(
         self, data: Any, node: Node, shape: Shape, variables: Mapping[Any, Any]
@@ -253,8 +262,9 @@ class RecordReader:
             try:
                 if key not in data:
                     raise Refusal(" was sent, but the declared type of its receiver has dropped it")
-                if not variables and declared[DIGEST * index:DIGEST * (index + 1)] == shape.digests[name]:
-                    fields[name] = self._kept(data[key], found, shape, name)
+                if declared and not variables and declared[DIGEST * index:DIGEST * (index + 1)] == shape.digests[name]:
+                    fields[name] = records.as_declared(shape.kind, name, data[key]) if found == OWN else \
+                        self.natural(data[key], found, True)
                 else:
                     hint = self._hints_of(shape)[name]
                     hint = values.substitute(hint, variables) if variables else hint
@@ -286,11 +296,12 @@ class RecordReader:
 
     def _finish(self, record: Any, node: Node, shape: Shape, absent: Iterable[str]) -> Any:
         if shape.is_model:
-            given = records.given_fields(record)
-            given.difference_update(node.get("unset", ()), absent if self.trusts else ())
-        for name, (data, found) in node.get("attributes", NO_NODE).items():
+            records.given_fields(record).difference_update(node.get("unset", ()), absent if self.trusts else ())
+        for name, (data, found) in node["attributes"].items() if "attributes" in node else ():
             if name not in shape.digests and not isinstance(getattr(shape.kind, name, None), property):
                 records.assign(record, name, self.natural(data, found, True))
+        if shape.has_relationships:
+            rows.guard_relationships(record)
         return record
 
 

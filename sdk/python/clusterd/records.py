@@ -9,9 +9,10 @@ import dataclasses
 import functools
 import json
 import math
+import operator
 import sys
 import typing
-from typing import Any, Collection, Iterable, Iterator, Mapping
+from typing import Any, Callable, Collection, Iterable, Iterator, Mapping
 
 from . import rows
 from .errors import Error
@@ -19,6 +20,7 @@ from .errors import Error
 type Path = tuple[Any, ...]  # The attribute names and positions that lead from a value to one of its parts.
 
 ATOMS = frozenset([type(None), str, int, bool, float])
+FINITE = 0.0, math.inf  # The range of the floats that JSON has.
 TAG = "$python"
 UNREADABLE = "$unreadable"  # In this member, release 0.10 listed the fields of a record that it could not read.
 HOOKS = ("__post_init__", "model_post_init", "__get_validators__", "__get_pydantic_core_schema__")
@@ -28,33 +30,28 @@ BY_NAME = ("populate_by_name", "validate_by_name")  # These settings let a field
 CLOCK_TYPES = ("FutureDate", "FutureDatetime", "PastDate", "PastDatetime")
 
 
-def is_plain(value: Any, finite: bool = False) -> bool:
-    """Whether it is made of JSON's own types alone. With `finite`, inf and nan do not count as such."""
-    return _are_plain((value,), (0.0, math.inf) if finite else None)
+def is_plain(value: Any, floats: tuple[float, float] | None = None, depth: int = -1) -> bool:
+    """Whether it is made of JSON's own types alone. `floats` bounds each float but 0, and `depth` the levels."""
+    return _are_plain((value,), floats, depth)
 
 
-def is_plain_within(value: Any, floats: tuple[float, float]) -> bool:
-    """The same if the size of each float except 0 is in this half-open range."""
-    return _are_plain((value,), floats)
-
-
-def _are_plain(items: Iterable[Any], floats: tuple[float, float] | None) -> bool:
+def _are_plain(items: Iterable[Any], floats: tuple[float, float] | None, depth: int) -> bool:
     """It visits every part of a large value, so it makes a call only for a container."""
     for item in items:
         kind = type(item)
         if kind is str or kind is int:
             continue
-        if kind is dict:
+        if kind is float:
+            if floats and not floats[0] <= abs(item) < floats[1] and item:
+                return False
+        elif kind is dict:
             for key in item:
                 if type(key) is not str:
                     return False
-            if TAG in item or not _are_plain(item.values(), floats):
+            if not depth or TAG in item or not _are_plain(item.values(), floats, depth - 1):
                 return False
         elif kind is list:
-            if not _are_plain(item, floats):
-                return False
-        elif kind is float:
-            if floats and item and not floats[0] <= abs(item) < floats[1]:
+            if not depth or not _are_plain(item, floats, depth - 1):
                 return False
         elif kind is not bool and item is not None:
             return False
@@ -260,12 +257,13 @@ def unvalidated_model(kind: Any, fields: Mapping[str, Any]) -> Any:
 
 def bare_model(kind: Any, fields: dict[str, Any]) -> Any:
     """Builds a model as unpickling does. All of `fields` count as set."""
-    model, given, has_extras = object.__new__(kind), set(fields), allows_extras(kind)
-    extras = {name: fields.pop(name) for name in list(fields) if name not in model_fields(kind)} if has_extras else None
-    model.__setstate__({
-        "__dict__": fields, "__pydantic_fields_set__": given, "__pydantic_extra__": extras,
-        "__pydantic_private__": {} if kind.__private_attributes__ else None,
-    })
+    model, extras, assign = object.__new__(kind), None, object.__setattr__
+    assign(model, "__pydantic_fields_set__", set(fields))
+    if kind.model_config.get("extra") == "allow":
+        extras = {name: fields.pop(name) for name in list(fields) if name not in model_fields(kind)}
+    assign(model, "__dict__", fields)
+    assign(model, "__pydantic_extra__", extras)
+    assign(model, "__pydantic_private__", {} if kind.__private_attributes__ else None)
     return model
 
 
@@ -278,19 +276,12 @@ def with_fields(model: Any, fields: Mapping[str, Any]) -> Any:
     return model
 
 
-def given_fields(model: Any) -> set[str]:
-    """The fields that did not get their default. Changing the set changes the model."""
-    found: set[str] = model.model_fields_set
-    return found
+# The fields of a model that did not get their default. Changing the set changes the model.
+given_fields: Callable[[Any], set[str]] = operator.attrgetter("__pydantic_fields_set__")
 
 
 def excluded_fields(kind: Any) -> list[str]:
     """The fields that a model must never write."""
-    return _excluded_fields(kind)
-
-
-@functools.lru_cache(maxsize=1024)
-def _excluded_fields(kind: Any) -> list[str]:
     found = model_fields(kind) if is_model(kind) else {}
     return [name for name, field in found.items() if field.exclude is True]
 
@@ -390,8 +381,8 @@ def generic_parts(kind: Any) -> tuple[Any, tuple[Any, ...]]:
 
 def parts_of(value: Any) -> Mapping[Any, Any]:
     """The fields of a record by name, or the items of a sequence or the values of a dictionary by position."""
-    if isinstance(value, (list, tuple, dict)):
-        return dict(enumerate(value.values() if isinstance(value, dict) else value))
+    if isinstance(value, (list, tuple, dict, frozendict)):
+        return dict(enumerate(value if isinstance(value, (list, tuple)) else value.values()))
     return field_values(value) if is_record(value) else {}
 
 
@@ -414,17 +405,6 @@ def walk(value: Any, path: Path = ()) -> Iterator[tuple[Path, Any]]:
     for key, part in parts_of(value).items():
         if type(part) not in ATOMS:
             yield from walk(part, (*path, key))
-
-
-def models_in(value: Any, path: Path, found: list[tuple[Path, Any]]) -> list[tuple[Path, Any]]:
-    """Adds the models among what `walk` yields to `found`, and returns that."""
-    kind: Any = type(value)
-    if _is_model(kind):
-        found.append((path, value))
-    for key, part in parts_of(value).items():
-        if type(part) not in ATOMS and not is_plain(part):
-            models_in(part, (*path, key), found)
-    return found
 
 
 def find(value: Any, path: Path) -> Any:

@@ -5,20 +5,21 @@ record once as its own class, and refuses it if the copy differs. What only its 
 `ctx.run`, takes `pack_exact` and `unpack_exact`.
 """
 
+import contextlib
 import enum
-import json
 import sys
-from typing import Any, Callable, Iterable, Mapping, NamedTuple
+from typing import Any, Callable, Iterator, Mapping, NamedTuple
+
+import msgspec.json
 
 from . import limits, records
 from .equality import require_equal
 from .reading import Reader, read_members, read_whole
-from .records import ATOMS, TAG, is_plain
+from .records import FINITE, TAG, is_plain
 from .values import Refusal
 from .writing import ExactWriter, Loss, Type, Writer, Written
 
 EXACT = "clusterd:Typed"  # A worker of an earlier release finds no such class, and so blocks the instance.
-EXACT_ATOMS = ATOMS - {float}  # Each of their values has a JSON form.
 TYPES_BYTES = 1500 << 10  # The cluster takes 2 MiB, and encryption adds a third.
 _MARKS = f"{__package__}.legacy.marks"
 
@@ -50,9 +51,16 @@ def has_marks(data: Any) -> bool:
     return search is not None and bool(search(data))
 
 
-def _cycle(where: str) -> _CycleError:
-    why = "as a mapped dataclass does through a relationship that leads back to it"
-    return _CycleError(f"{where} contains itself, {why}; send a model without that field")
+@contextlib.contextmanager
+def _naming(where: str) -> Iterator[None]:
+    """Turns a refusal into the error for the program, which names the place of the mistake."""
+    try:
+        yield
+    except Refusal as refusal:
+        raise refusal.about(where) from refusal.__cause__
+    except RecursionError:
+        why = "as a mapped dataclass does through a relationship that leads back to it"
+        raise _CycleError(f"{where.strip()} contains itself, {why}; send a model without that field") from None
 
 
 # Sending
@@ -89,10 +97,11 @@ def _path_to(value: Any, part: Any) -> str | None:
     return None
 
 
-def _write_checked(write: Callable[[Writer], Written], locate: Callable[[Any], str]) -> Packed:
+def _write_checked(write: Callable[[Writer], Written], locate: Callable[[Any], str]) -> tuple[Packed, set[int]]:
     """Some models can read only their own JSON, for example with a validator that parses text.
 
     A record that its class refuses is sent, because a receiver of that type refuses it too, and another may accept it.
+    It also returns `Writer.restored`.
     """
     opaque: set[type] = set()
     first = loss = None
@@ -100,7 +109,7 @@ def _write_checked(write: Callable[[Writer], Written], locate: Callable[[Any], s
         data, root = write(writer := Writer(opaque=opaque))
         first = first or Packed(data, writer.types(root))
         if not (found := _check_records(writer, bool(opaque))):
-            return Packed(data, writer.types(root))
+            return Packed(data, writer.types(root)), writer.restored
         record, refusal = found
         loss = refusal.within(locate(record)) if isinstance(refusal, Loss) else loss
         if models := _outermost_models(record) - opaque:
@@ -108,39 +117,30 @@ def _write_checked(write: Callable[[Writer], Written], locate: Callable[[Any], s
         elif loss:
             raise loss
         else:
-            return first
-
-
-def _require_small(types: Any) -> None:
-    if (size := len(json.dumps(types, separators=(",", ":")))) > TYPES_BYTES:
-        raise Refusal(f" needs {size} bytes for its types, but the limit is 1,500 KiB; send plain data, or a file")
+            return first, writer.restored
 
 
 def _pack(
-    write: Callable[[Writer], Written], locate: Callable[[Any], str], read: Callable[[Reader, Any], Any] | None,
+    write: Callable[[Writer], Written], locate: Callable[[Any], str], read: Callable[[Reader, Any, set[int]], None],
     where: str, refuses: Callable[[], bool],
 ) -> Packed:
-    try:
+    with _naming(where):
         try:
-            packed = _write_checked(write, locate)
-            if type(packed.types) is list:
-                _require_small(packed.types)
-            if read:
-                try:
-                    read(reader := Reader(packed.types), packed.data)
-                except Refusal as refusal:
-                    raise Loss(refusal.text).within(refusal.path) from None
-                if reader.widened:  # The cluster would drop the other fields.
-                    raise Loss(reader.widened)
+            packed, restored = _write_checked(write, locate)
+            if (size := len(msgspec.json.encode(packed.types))) > TYPES_BYTES:
+                advice = "send plain data, or a file"
+                raise Refusal(f" needs {size} bytes for its types, but the limit is 1,500 KiB; {advice}")
+            try:
+                read(reader := Reader(packed.types), packed.data, restored)
+            except Refusal as refusal:
+                raise Loss(refusal.text).within(refusal.path) from None
+            if reader.widened:  # The cluster would drop the other fields.
+                raise Loss(reader.widened)
             return packed
         except Loss:
             if refuses():
                 raise
             return Packed(write(Writer(checks=False))[0])
-    except Refusal as refusal:
-        raise refusal.about(where) from None
-    except RecursionError:
-        raise _cycle(where.strip()) from None
 
 
 def pack(value: Any, where: str, hint: Any = Any, refuses: Callable[[], bool] = always) -> Packed:
@@ -149,29 +149,30 @@ def pack(value: Any, where: str, hint: Any = Any, refuses: Callable[[], bool] = 
     Raises TypeError or ValueError if the receiver would not get the same data. A function that replays has `refuses`,
     which returns False if its journal shows that the value was sent.
     """
-    if type(value) in EXACT_ATOMS or is_plain(value, finite=True):
+    if is_plain(value, FINITE):
         return Packed(value)
-    is_open = hint is Any or hint is object
-    read = None if is_open else lambda reader, data: read_whole(reader, data, reader.root, hint)
+
+    def read(reader: Reader, data: Any, restored: set[int]) -> None:
+        if type(value) is not hint or id(value) not in restored:
+            read_whole(reader, data, reader.root, hint)
+
     return _pack(lambda writer: writer.write(value), lambda part: _path_to(value, part) or "", read, where, refuses)
 
 
 def pack_arguments(given: Mapping[str, Any], hints: Mapping[str, Any], refuses: Callable[[], bool] = always) -> Packed:
-    if EXACT_ATOMS.issuperset(map(type, given.values())):
-        return Packed(dict(given))
-    typed = [name for name, value in given.items() if not is_plain(value, finite=True)]
-    if not typed:
+    if not (typed := [name for name, value in given.items() if not is_plain(value, FINITE)]):
         return Packed(dict(given))
 
     def locate(part: Any) -> str:
         return next((name + path for name in typed if (path := _path_to(given[name], part)) is not None), typed[0])
 
-    def read(reader: Reader, data: Any) -> None:
+    def read(reader: Reader, data: Any, restored: set[int]) -> None:
         for name in typed:
-            read_members(reader, {name: data[name]}, hints)
-            reader.widened = reader.widened if not reader.widened.startswith(" ") else name + reader.widened
+            if type(given[name]) is not hints.get(name) or id(given[name]) not in restored:
+                read_members(reader, {name: data[name]}, hints)
+                reader.widened = reader.widened if not reader.widened.startswith(" ") else name + reader.widened
 
-    return _pack(lambda writer: writer.arguments(given), locate, read if hints else None, "the argument ", refuses)
+    return _pack(lambda writer: writer.arguments(given), locate, read, "the argument ", refuses)
 
 
 def pack_result(value: Any, hint: Any) -> Packed:
@@ -183,24 +184,20 @@ def pack_result(value: Any, hint: Any) -> Packed:
 
 def pack_bare(value: Any, where: str, refuses: Callable[[], bool] = always) -> Any:
     """Returns JSON for people and for `.flow` files, which get no types."""
-    if type(value) in EXACT_ATOMS or is_plain(value, finite=True):
+    if is_plain(value, FINITE):
         return value
-    try:
+    with _naming(where):
         try:
             return Writer().write(value)[0]
         except Loss:
             if refuses():
                 raise
             return Writer(checks=False).write(value)[0]
-    except Refusal as refusal:
-        raise refusal.about(where) from None
-    except RecursionError:
-        raise _cycle(where) from None
 
 
 def without_types(arguments: Packed, hints: Mapping[str, Any]) -> Any:
     """Returns the JSON of arguments for a schedule, which stores no types. Raises TypeError if that changes them."""
-    try:
+    with _naming("a schedule stores only the JSON of its arguments, and there "):
         if arguments.types is not None:
             meant = read_members(Reader(arguments.types), arguments.data, hints)
             for name, got in read_members(Reader(None), arguments.data, hints).items():
@@ -208,9 +205,7 @@ def without_types(arguments: Packed, hints: Mapping[str, Any]) -> Any:
                     require_equal(meant[name], got)
                 except Loss as loss:
                     raise loss.within(name)
-        return arguments.data
-    except Refusal as refusal:
-        raise refusal.about("a schedule stores only the JSON of its arguments, and there ") from None
+    return arguments.data
 
 
 def _check_converter(writer: Writer, value: Any, data: Any, found: Type) -> None:
@@ -224,21 +219,11 @@ def write_exact(value: Any, scope: Mapping[str, Any] | None, as_arguments: bool 
     return Packed(data, writer.types(root)), writer.is_whole
 
 
-def with_types_inside(packed: Packed) -> Any:
-    """Joins both in one value, unless that is plain."""
-    if packed.types is None and is_plain(packed.data):
-        return packed.data
-    return {TAG: EXACT, "value": packed.data, "types": packed.types}
-
-
 def pack_exact(value: Any, scope: Mapping[str, Any], where: str) -> Any:
     """Returns JSON for `unpack_exact`. `scope` is searched for a class that has left its module."""
-    try:
-        return with_types_inside(write_exact(value, scope)[0])
-    except Refusal as refusal:
-        raise refusal.about(where) from None
-    except RecursionError:
-        raise _cycle(where) from None
+    with _naming(where):
+        data, types = write_exact(value, scope)[0]
+    return data if types is None and is_plain(data) else {TAG: EXACT, "value": data, "types": types}
 
 
 # Receiving
@@ -251,24 +236,20 @@ def is_joined(data: Any) -> bool:
 def unpack(data: Any, types: Any, hint: Any, where: str) -> Any:
     """Builds a value of the annotated type. Raises TypeError, with the place of the mistake, if it does not fit."""
     if types is None:
-        if type(data) is hint and hint in ATOMS:
-            return data
         if has_marks(data):
             from .legacy import tags
             return tags.from_json(data, hint, where)
-    try:
+        if type(data) is hint or hint is Any:
+            return data
+    with _naming(where):
         return read_whole(reader := Reader(types), data, reader.root, hint)
-    except Refusal as refusal:
-        raise refusal.about(where) from refusal.__cause__
 
 
 def unpack_arguments(data: Mapping[str, Any], types: Any, hints: Mapping[str, Any]) -> dict[str, Any]:
     if types is None:
         return {name: unpack(part, None, hints.get(name, Any), f"the argument {name}") for name, part in data.items()}
-    try:
+    with _naming("the argument "):
         return read_members(Reader(types), data, hints)
-    except Refusal as refusal:
-        raise refusal.about("the argument ") from refusal.__cause__
 
 
 def as_json(data: Any) -> Any:
@@ -276,12 +257,10 @@ def as_json(data: Any) -> Any:
     return unpack(data, None, Any, "the value")
 
 
-def unpack_exact(data: Any, scope: Mapping[str, Any], where: str = "the result", hints: Iterable[Any] = ()) -> Any:
+def unpack_exact(data: Any, scope: Mapping[str, Any]) -> Any:
     if is_joined(data):
-        try:
-            return (reader := Reader(data["types"], True, scope, hints)).natural(data["value"], reader.root, True)
-        except Refusal as refusal:
-            raise refusal.about(where) from refusal.__cause__
+        with _naming("the result"):
+            return (reader := Reader(data["types"], True, scope)).natural(data["value"], reader.root, True)
     if is_plain(data):
         return data
     from .legacy import tags

@@ -3,15 +3,21 @@
 import contextlib
 import copy
 import dataclasses
+import datetime
+import decimal
 import functools
 import typing
+import uuid
 import zlib
-from typing import Any, Callable, Mapping
+from typing import Any, Mapping
 
-from . import records, rows, values
+from . import converters, records, rows, values
 
 MISSING: Any = dataclasses.MISSING
 DIGEST = 8  # The characters for each field in `Shape.declared`.
+# Pydantic's JSON means the same for these classes as the SDK's types do.
+COMMON = {*records.ATOMS, list, dict, Any, tuple, typing.Union, uuid.UUID, decimal.Decimal, datetime.date,
+          datetime.datetime}
 
 
 def _outline(hint: Any) -> str:
@@ -41,7 +47,7 @@ class Shape:
         self.kind, self.is_model, self.is_tuple = kind, records.is_model(kind), values.is_named_tuple(kind)
         self.name = values.class_name(records.generic_parts(kind)[0])
         names = {name: [name] for name in kind._fields} if self.is_tuple else records.names_in_json(kind)
-        self.fields = tuple(names)
+        self.fields, self.field_set = tuple(names), frozenset(names)
         self.is_root = [] in names.values()
         aliases = {key: name for name, keys in names.items() for key in keys}
         self.field_of = {**records.alias_choices(kind), **aliases, **dict(zip(names, names))}
@@ -83,6 +89,18 @@ class Shape:
         choices = map(values.alternatives, values.all_hints([self.kind]))
         kinds = ([typing.get_origin(part) or part for part in each] for each in choices)
         return any(sum(values.is_record_class(kind) or values.is_enum(kind) for kind in each) > 1 for each in kinds)
+
+    @functools.cached_property
+    def is_declarative(self) -> bool:
+        """Whether it is a model of common types, enums and such models, in which no code of the program takes part."""
+        def is_common(kind: Any) -> bool:
+            if records.is_model(kind):
+                shape = shape_of(kind)
+                return shape.is_simple and not shape.serialized and kind.__eq__.__module__ == "pydantic.main"
+            return kind in COMMON or values.is_enum(kind)
+
+        kinds = [each for each in values.all_hints([self.kind]) if isinstance(each, (type, typing.TypeVar))]
+        return self.is_model and all(map(is_common, kinds)) and not any(map(converters.converter_for, kinds))
 
     def is_required(self, name: str) -> bool:
         if self.is_model:
@@ -129,4 +147,4 @@ class Shape:
         return record
 
 
-shape_of: Callable[[Any], Shape] = functools.lru_cache(maxsize=1024)(Shape)
+shape_of = converters.cached(Shape)

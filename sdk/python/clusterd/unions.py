@@ -38,7 +38,7 @@ def _dropped(data: Any, value: Any) -> list[str]:
 
 def require_clear(data: Any, value: Any, hint: Any, read: Read) -> None:
     """Raises Refusal if another class of the union fits equally, or declares a member that `value` has dropped."""
-    kind, choices = value.__class__, values.alternatives(getattr(hint, "__value__", hint))
+    kind, choices = value.__class__, values.alternatives(hint)
     others = [each for each in choices if is_class(origin := typing.get_origin(each) or each) and origin is not kind]
     if not others or not is_class(kind) or len(choices) < 2 or records.has_discriminator(hint):
         return
@@ -62,7 +62,7 @@ def require_clear_inside(data: Any, value: Any, hint: Any, read: Read) -> None:
     if records.is_plain(value) or records.has_discriminator(hint):
         return
     require_clear(data, value, hint, read)
-    choices, hints = values.alternatives(getattr(hint, "__value__", hint)), declared(value.__class__)
+    choices, hints = values.alternatives(hint), declared(value.__class__)
     for key, (part, name) in records.parts_with_data(value, data)[1].items() if type(data) in (list, dict) else ():
         if name and records.has_discriminator(records.field_of(value.__class__, name)):
             continue

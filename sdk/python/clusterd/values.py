@@ -11,9 +11,12 @@ import datetime
 import decimal
 import enum
 import functools
+import importlib
+import operator
 import pathlib
 import re
 import sys
+import types
 import typing
 import uuid
 from typing import Any, Callable, Iterable, Iterator, Mapping
@@ -26,7 +29,7 @@ UNSTORABLE = re.compile("([\0\ud800-\udfff])")  # The characters that a cluster 
 NONE = type(None)
 MILLISECOND = datetime.timedelta(milliseconds=1)
 SEQUENCES = (list, collections.abc.Sequence, collections.abc.Iterable, collections.abc.Collection)
-MAPPINGS = (dict, collections.abc.Mapping, collections.abc.MutableMapping)
+MAPPINGS = (dict, frozendict, collections.abc.Mapping, collections.abc.MutableMapping)
 COLLECTIONS: dict[str, Any] = {"tuple": tuple, "set": set, "frozenset": frozenset}
 DICTIONARIES: dict[str, Any] = {"dict": dict, "OrderedDict": collections.OrderedDict, "Counter": collections.Counter}
 FACTORIES: dict[str, Any] = {kind.__name__: kind for kind in (list, set, dict, int, float, str)}  # For defaultdict.
@@ -157,23 +160,48 @@ def all_hints(hints: Iterable[Any]) -> list[Any]:
         if id(hint) not in found:
             found[id(hint)] = hint
             pending += [typing.get_origin(hint), *typing.get_args(hint)]
-            pending += [getattr(hint, "__supertype__", None), getattr(hint, "__value__", None)]
+            pending += [getattr(hint, name, None) for name in ("__supertype__", "__value__", "__extra_items__")]
             pending += [part for parts in field_hints(hint).values() for part in parts]
     return list(found.values())
 
 
+def unaliased(hint: Any) -> Any:
+    """Returns what a NewType or a `type` statement stands for, with its type arguments. Any other hint stays."""
+    if not hasattr(hint, "__value__"):
+        return getattr(hint, "__supertype__", hint)
+    unknown = hint.__type_params__
+    if not all(isinstance(each, typing.TypeVar) for each in unknown):
+        raise TypeError(f"the alias {hint.__name__} has a parameter with * or **; write its type out")
+    variables = dict(zip(unknown, typing.get_args(hint)))
+    for each in unknown[len(variables):]:
+        variables[each] = substitute(each.__default__, variables) if each.has_default() else each
+    return substitute(hint.__value__, variables)
+
+
 def alternatives(hint: Any) -> tuple[Any, ...]:
     kind, parts = typing.get_origin(hint), typing.get_args(hint)
-    if kind is typing.Annotated:
-        return alternatives(parts[0])
+    if kind is typing.Annotated or hasattr(hint, "__value__"):
+        return alternatives(parts[0] if kind is typing.Annotated else unaliased(hint))
     return tuple(each for part in parts for each in alternatives(part)) if kind is typing.Union else (hint,)
 
 
 def substitute(hint: Any, variables: Mapping[Any, Any]) -> Any:
-    if isinstance(hint, typing.TypeVar):
-        return variables.get(hint, hint)
-    unknown = getattr(hint, "__parameters__", ()) if variables and typing.get_origin(hint) else ()
-    return hint[tuple(variables.get(each, each) for each in unknown)] if unknown else hint
+    if not variables or isinstance(hint, typing.TypeVar):
+        return variables.get(hint, hint) if variables else hint
+    kind, parts = records.generic_parts(hint) if is_model(hint) else (typing.get_origin(hint), typing.get_args(hint))
+    parts = parts or (getattr(hint, "__parameters__", ()) if is_model(hint) else ())  # Pydantic takes Page[T] for Page.
+    given = tuple(substitute(part, variables) for part in parts)
+    return hint if all(map(operator.is_, given, parts)) else kind[given]
+
+
+def extra_items(hint: Any) -> Any:
+    """The type of a TypedDict's other members, which is Never if it is closed. A subclass inherits that."""
+    kind = typing.get_origin(hint) or hint
+    own = typing.Never if getattr(kind, "__closed__", None) else getattr(kind, "__extra_items__", typing.NoExtraItems)
+    if own is typing.NoExtraItems:
+        own = next((each for each in map(extra_items, getattr(kind, "__orig_bases__", ())) if each is not Any), Any)
+    variables = dict(zip(getattr(kind, "__parameters__", ()), typing.get_args(hint)))
+    return substitute(_typed_dict_field(own, False)[0], variables)
 
 
 def class_name(kind: type) -> str:
@@ -188,14 +216,18 @@ def short_name(name: str) -> str:
 def classes_named(name: str, scope: Mapping[str, Any]) -> Iterator[Any]:
     module, _, path = name.partition(":")
     first, *rest = path.split(".")
+    if module not in sys.modules and module in sys.lazy_modules:
+        importlib.import_module(module)
     for names in (getattr(sys.modules.get(module), "__dict__", {}), scope):
-        kind = functools.reduce(lambda outer, inner: getattr(outer, inner, None), rest, names.get(first))
+        kind = names[first].resolve() if type(names.get(first)) is types.LazyImportType else names.get(first)
+        for inner in rest:
+            kind = getattr(kind, inner, None)
         if isinstance(kind, type):
             yield kind
 
 
 def find_class(name: str, scope: Mapping[str, Any]) -> Any:
-    """Imports nothing, and finds only classes that hold data."""
+    """Imports only what the program has imported lazily, and finds only classes that hold data."""
     for kind in classes_named(name, scope):
         if is_record_class(kind) or is_enum(kind):
             return kind

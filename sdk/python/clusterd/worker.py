@@ -5,7 +5,6 @@ import contextlib
 import functools
 import gc
 import inspect
-import multiprocessing
 import os
 from typing import Any, Awaitable, Callable, Literal, NamedTuple, Sequence, Unpack, overload
 
@@ -27,6 +26,7 @@ from .step_loop import StepLoop, serve_beside
 from .step_threads import separate_threads
 from .threads import in_thread, notify
 from .transport import Seconds
+lazy import multiprocessing
 
 MAYBE_RENAMED = "warning: %s %d: %s; if you have renamed that field, do not deploy yet; a strict check fails for this"
 
@@ -78,14 +78,14 @@ class Worker:
         share_decimal_context: The attempts in a process use one `decimal` context instead of copies, so that a change
             lasts. It also reaches the attempts that are running; that of `setcontext` does when its attempt ends.
         gc_threshold: Raises the first threshold of this process's garbage collector to this number when the worker
-            starts. Large values then cost less time, but reference cycles are freed later. Default: no change.
+            starts. Large values then cost less time, but reference cycles are freed later. None leaves it alone.
     """
 
     def __init__(
         self, client: Client | None = None, *, concurrency: int = 16, cache: int = 1000,
         middleware: Sequence[Middleware] = (), max_calls: int | None = None, max_memory: int | None = None,
         exit_when_stuck: bool | None = None, processes: int | None = None, share_decimal_context: bool = False,
-        gc_threshold: int | None = None,
+        gc_threshold: int | None = 50_000,
     ) -> None:
         limits = dict(max_calls=max_calls, max_memory=max_memory, processes=processes, gc_threshold=gc_threshold)
         for name, limit in limits.items():

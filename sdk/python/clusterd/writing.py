@@ -8,15 +8,19 @@ itself. An `ExactWriter` serves values that only their own program reads, and re
 import collections.abc
 import contextlib
 import datetime
+import decimal
 import enum
+import functools
 import json
 import math
+import operator
 import typing
+import uuid
 import zoneinfo
 from typing import Any, Callable, Iterable, Mapping, Sequence
 
-from . import records, rows, scalars, values
-from .converters import Converter, converter_for
+from . import converters, records, rows, scalars, values
+from .converters import converter_for
 from .records import ATOMS
 from .shapes import Shape, shape_of
 from .values import AGAIN, ENCODINGS, ENCODINGS_OF, MILLISECOND, OWN, TEXTS, UNSTORABLE, Refusal
@@ -28,6 +32,7 @@ NAMED_MEMBERS = 32  # The cluster may add defaults to an object, so a small one 
 ROW_ADVICE = "send its key, or a model of the fields that you need"
 _TEXT_NAMES = {kind: kind.__name__.lower() for kind in TEXTS}
 _UNAMBIGUOUS = {kind: name for kind, name in _TEXT_NAMES.items() if kind is not bytes}
+_HARMLESS = ATOMS - {float} | _UNAMBIGUOUS.keys()  # A model's JSON can lose nothing of their values.
 
 
 class Loss(Refusal):
@@ -44,6 +49,18 @@ def secret_loss() -> Loss:
     return Loss(f" is a secret, which would arrive masked; {advice}")
 
 
+@converters.cached
+def _method(kind: Any) -> str:
+    """Names the method of a writer for the values of a class."""
+    if kind in ATOMS or kind is list or kind is dict:
+        return {str: "_string", float: "_float", list: "_items", dict: "_mapping"}.get(kind, "_atom")
+    if converter_for(kind):
+        return "_converted"
+    if kind in _TEXT_NAMES:
+        return "_printed" if kind in (uuid.UUID, decimal.Decimal) else "_text"
+    return "_enum_member" if values.is_enum(kind) else "_record" if values.is_record_class(kind) else "_other"
+
+
 class Writer:
     """With `checks`, it raises Loss. The models of the classes in `opaque` get no types for their parts."""
 
@@ -51,23 +68,22 @@ class Writer:
         self.nodes: list[dict[str, Any]] = []
         self.classes: dict[str, type] = {}
         self.records: list[tuple[Any, Any, Type]] = []  # The outermost ones, with their JSON and their type.
+        self.restored: set[int] = set()  # The ids of the models that pydantic has checked instead.
         self._checks, self._opaque = checks, opaque
         self._indexes: dict[Any, int] = {}
+        self._members: dict[int, Written] = {}  # Those of enums, by their ids.
         self._depth = 0
+        self._has_attributes = False  # A model has had more than its fields, which its equality ignores.
 
     def types(self, root: Type) -> Any:
         """The root is the last node, because it is made after all others and differs from them."""
         return self.nodes if type(root) is int else root
 
-    def _node(self, key: Any, make: Callable[[], dict[str, Any]]) -> int:
-        index = self._indexes.get(key)
-        if index is None:
-            self.nodes.append(make())
-            index = self._indexes[key] = len(self.nodes) - 1
+    def _add(self, node: dict[str, Any], key: Any = None) -> int:
+        """A caller that has a `key` for the node looks in `_indexes` first, and so seldom has to make the node."""
+        if (index := self._indexes.setdefault(key or repr(node), len(self.nodes))) == len(self.nodes):
+            self.nodes.append(node)
         return index
-
-    def _add(self, node: dict[str, Any]) -> int:
-        return self._node(repr(node), lambda: node)
 
     def _name(self, kind: type) -> str:
         self.classes[name := values.class_name(records.generic_parts(kind)[0])] = kind
@@ -78,26 +94,38 @@ class Writer:
             raise loss
 
     def write(self, value: Any) -> Written:
-        kind = type(value)
-        if kind is str or kind is int or value is None or kind is bool:
-            return value, None
-        if kind is float:
-            if not math.isfinite(value):
-                raise _NoNumber(f": {value} is not a JSON number")
-            return value, None
-        if kind is list:
-            return self._items(value, "list")
-        if kind is dict:
-            return self._mapping(value, {"is": "dict"})
-        if converter := converter_for(kind):
-            return self._converted(value, converter)
-        if kind in _TEXT_NAMES:
-            return self._text(value, kind)
-        if isinstance(value, enum.Enum):
-            return self.write(value.value)[0], self._enum(value)
-        if records.is_record(value) or (isinstance(value, tuple) and hasattr(kind, "_fields")):
-            return self._outer_record(value, shape_of(kind))
-        return self._other(value)
+        written: Written = getattr(self, _method(type(value)))(value)
+        return written
+
+    def _write_parts(self, data: Any, record: Any = None) -> dict[Any, Type]:
+        """Replaces the items of a list, or the fields of `record`, with their JSON. Returns those that have a type."""
+        types = {}
+        for key, part in enumerate(data) if record is None else data.items():
+            kind = type(part)
+            if kind is int or part is None or (kind is str and part.isascii() and "\0" not in part):
+                continue
+            try:
+                data[key], found = getattr(self, _method(kind))(part)
+            except Refusal as refusal:
+                if record is None:
+                    raise refusal.within(f"[{key}]")
+                data[key], found = self._unwritable(record, str(key), refusal)
+            if found is not None:
+                types[key] = found
+        return types
+
+    def _unwritable(self, record: Any, name: str, refusal: Refusal) -> Written:
+        raise refusal.within(f".{name}")
+
+    def _atom(self, value: Any) -> Written:
+        return value, None
+
+    _string = _atom
+
+    def _float(self, value: float) -> Written:
+        if not math.isfinite(value):
+            raise _NoNumber(f": {value} is not a JSON number")
+        return value, None
 
     def _other(self, value: Any) -> Written:
         """An instance of a subclass of a built-in type travels as that type, unless it has attributes of its own."""
@@ -125,7 +153,7 @@ class Writer:
 
     def _unusual(self, value: Any) -> Written:
         if isinstance(value, collections.abc.Mapping):
-            return self._mapping(value, {"is": "dict"})
+            return self._mapping(value, {"frozen": True} if isinstance(value, frozendict) else {})
         if isinstance(value, frozenset):
             return self._items(value, "frozenset")
         if isinstance(value, (int, float)):
@@ -137,7 +165,11 @@ class Writer:
         raise Refusal(f": a value of type {type(value).__qualname__} has no JSON form; use a dataclass, plain data or "
                       "register_converter")
 
-    def _text(self, value: Any, base: Any) -> Written:
+    def _printed(self, value: Any) -> Written:
+        return str(value), _TEXT_NAMES[type(value)]
+
+    def _text(self, value: Any, base: Any = None) -> Written:
+        base = base or type(value)
         if base is datetime.datetime or base is datetime.time:
             return base.isoformat(value), self._time(value, base)
         data, inner = self.write(TEXTS[base][0](value))
@@ -151,20 +183,26 @@ class Writer:
             self._lose(Loss(f" would arrive without its time zone {zone}"))
         return str(_TEXT_NAMES[base])
 
+    def _enum_member(self, member: Any) -> Written:
+        if id(member) not in self._members:
+            self._members[id(member)] = self.write(member.value)[0], self._enum(member)
+        return self._members[id(member)]
+
     def _enum(self, member: Any) -> int:
-        def make() -> dict[str, Any]:
-            node: dict[str, Any] = {"is": "enum", "class": self._name(kind := type(member))}
-            if member.name in kind.__members__:
-                node["names"] = [member.name]
-            elif isinstance(member, enum.Flag):
-                parts = [each for each in kind if each.value and each in member]
-                if member == kind(0) or (parts and member.value == _union(each.value for each in parts)):
-                    node["names"] = [each.name for each in parts]
-            return {**node, "is_builtin": True} if isinstance(member, (str, int)) else node
+        if (index := self._indexes.get(key := (kind := type(member), id(member)))) is not None:
+            return index
+        node: dict[str, Any] = {"is": "enum", "class": self._name(kind)}
+        if member.name in kind.__members__:
+            node["names"] = [member.name]
+        elif isinstance(member, enum.Flag):
+            parts = [each for each in kind if each.value and each in member]
+            if member.value == functools.reduce(operator.or_, [each.value for each in parts], 0):
+                node["names"] = [each.name for each in parts]
+        return self._add({**node, "is_builtin": True} if isinstance(member, (str, int)) else node, key)
 
-        return self._node((type(member), id(member)), make)
-
-    def _converted(self, value: Any, converter: Converter) -> Written:
+    def _converted(self, value: Any) -> Written:
+        converter = converter_for(type(value))
+        assert converter
         encoded = converter.encode(value)
         if type(encoded) is type(value):
             raise Refusal(f": the converter for {type(value).__qualname__} must give plain data")
@@ -182,26 +220,19 @@ class Writer:
     # Containers
 
     def _sequence_type(self, name: str, types: Sequence[Type]) -> Type:
-        if not types or types.count(types[0]) == len(types):
-            each = types[0] if types else None
-            return None if each is None and name == "list" else self._node((name, each), lambda: {
-                "is": name, "each": each,
-            })
-        return self._node((name, tuple(types)), lambda: {"is": name, "items": types})
+        if types and types.count(types[0]) < len(types):
+            return self._add({"is": name, "items": types}, (name, tuple(types)))
+        each = types[0] if types else None
+        return None if each is None and name == "list" else self._add({"is": name, "each": each}, (name, each))
 
-    def _items(self, items: Iterable[Any], name: str) -> Written:
-        written: list[Written] = []
-        try:
-            for item in items:
-                written.append(self.write(item))
-        except Refusal as refusal:
-            raise refusal.within(f"[{len(written)}]")
-        if "set" in name:
-            written.sort(key=lambda each: repr(each[0]))
-        return [each[0] for each in written], self._sequence_type(name, [each[1] for each in written])
+    def _items(self, items: Iterable[Any], name: str = "list") -> Written:
+        if not (typed := self._write_parts(data := list(items))) and name == "list":
+            return data, None
+        order = sorted(range(len(data)), key=lambda at: repr(data[at])) if "set" in name else range(len(data))
+        return [data[at] for at in order], self._sequence_type(name, list(map(typed.get, order)))
 
     def _kind_of_mapping(self, value: Any) -> dict[str, Any]:
-        return {"is": "dict"}
+        return {}
 
     def _key(self, key: Any, as_json: bool = False) -> tuple[str, Type]:
         if lacking := getattr(key, "_lacking", None):  # See legacy/marks.py.
@@ -211,8 +242,8 @@ class Writer:
             return data, found
         return json.dumps(data), self._add({"is": "key", "of": found})
 
-    def _mapping_type(self, node: dict[str, Any], keys: list[Type], members: Mapping[str, Type]) -> Type:
-        types = list(members.values())
+    def _mapping_type(self, kind: Mapping[str, Any], keys: list[Type], members: Mapping[str, Type]) -> Type:
+        node, types = {"is": "dict", **kind}, list(members.values())
         if keys.count(None) < len(keys):
             node["keys"] = keys[:1] if keys.count(keys[0]) == len(keys) else keys
         if types.count(None) < len(types):
@@ -220,12 +251,12 @@ class Writer:
                 node["each"] = types[0]
             else:
                 node["members"] = {name: each for name, each in members.items() if each is not None}
-        return None if node == {"is": "dict"} else self._add(node)
+        return None if len(node) == 1 else self._add(node)
 
     def _member(self, value: Any) -> Written:
         return self.write(value)
 
-    def _mapping(self, value: Mapping[Any, Any], node: dict[str, Any], as_json: bool = False) -> Written:
+    def _mapping(self, value: Mapping[Any, Any], node: Mapping[str, Any] = {}, as_json: bool = False) -> Written:
         data, keys, members = {}, [], {}
         for key, item in value.items():
             try:
@@ -238,7 +269,7 @@ class Writer:
             return self._colliding(value, node, as_json)
         return data, self._mapping_type(node, keys, members)
 
-    def _colliding(self, value: Mapping[Any, Any], node: dict[str, Any], as_json: bool) -> Written:
+    def _colliding(self, value: Mapping[Any, Any], node: Mapping[str, Any], as_json: bool) -> Written:
         raise _NoNumber(": two keys of a dictionary have the same JSON form")
 
     def arguments(self, given: Mapping[str, Any]) -> Written:
@@ -271,36 +302,35 @@ class Writer:
                             f"{', '.join(names)}; {ROW_ADVICE}"))
         return found
 
-    def _outer_record(self, record: Any, shape: Shape) -> Written:
+    def _record(self, record: Any) -> Written:
+        shape = shape_of(type(record))
         self._depth += 1
-        data, found = self._model(record, shape) if shape.is_model else self._record(record, shape)
+        if shape.is_model:
+            data, found = self._model(record)
+        else:
+            typed = self._write_parts(data := self._fields(record, shape), record)
+            found = self._record_type(record, shape, {**dict.fromkeys(data), **typed})
+            data = list(data.values()) if shape.is_tuple else data
         self._depth -= 1
-        self._remember(record, data, found)
+        if id(record) not in self.restored:
+            self._remember(record, data, found)
         return data, found
 
-    def _record(self, record: Any, shape: Shape) -> Written:
-        data, members = {}, {}
-        for name, part in self._fields(record, shape).items():
-            try:
-                data[name], members[name] = self.write(part)
-            except Refusal as refusal:
-                raise refusal.within(f".{name}")
-        return list(data.values()) if shape.is_tuple else data, self._record_type(record, shape, members)
+    def _record_type(self, record: Any, shape: Shape, members: dict[str, Type]) -> Type:
+        unset = shape.field_set - records.given_fields(record) if shape.is_model else ()
+        if (index := self._indexes.get(key := (shape, unset, *members.items()))) is not None:
+            return index
+        names = {key: shape.field_of.get(key) for key in members if shape.field_of.get(key) != key}
+        return self._add(self._record_node(shape, members, names=names, unset=unset), key)
 
-    def _record_type(self, record: Any, shape: Shape, members: dict[str, Type]) -> int:
-        given = records.given_fields(record) if shape.is_model else shape.fields
-        unset = tuple([name for name in shape.fields if name not in given])
+    def _record_node(self, shape: Shape, members: dict[str, Type], **more: Any) -> dict[str, Any]:
+        more["unset"] = [name for name in shape.fields if name in more["unset"]]
+        node = {"is": "record", "class": self._name(shape.kind), "members": members}
+        return {**node, **{name: each for name, each in more.items() if each}}
 
-        def make() -> dict[str, Any]:
-            node: dict[str, Any] = {"is": "record", "class": self._name(shape.kind), "members": members}
-            names = {key: shape.field_of.get(key) for key in members if shape.field_of.get(key) != key}
-            return {**node, **({"names": names} if names else {}), **({"unset": list(unset)} if unset else {})}
-
-        return self._node((shape, tuple(members.items()), unset), make)
-
-    def _model(self, model: Any, shape: Shape) -> Written:
-        self._load(model)
-        model = scalars.without_missing(model)
+    def _model(self, given: Any) -> Written:
+        self._load(given)
+        model = scalars.without_missing(given)
         try:
             text = records.model_text(model)
         except (TypeError, ValueError):
@@ -308,14 +338,17 @@ class Writer:
                 text = records.model_text(model := scalars.with_builtins(model))
             except (TypeError, ValueError) as error:
                 raise Refusal(f": {error}") from None
-        data = json.loads(text)
-        return data, self._describe(model, data)
+        found = self._describe(model, data := json.loads(text))
+        if model is given and not self._has_attributes and _is_restored(model, text):
+            self.restored.add(id(model))
+        return data, found
 
     def _load(self, value: Any) -> None:
         """Pydantic must find the columns of a row loaded, and must not load one that a query has left out."""
         parts = self._fields(value, shape := shape_of(type(value))) if records.is_record(value) else None
+        self._has_attributes |= parts is not None and len(getattr(value, "__dict__", ())) > len(shape.fields)
         for key, part in (records.parts_of(value) if parts is None else parts).items():
-            if (kind := type(part)) in _UNAMBIGUOUS or (kind in ATOMS and kind is not float):
+            if (kind := type(part)) in _HARMLESS:
                 continue
             try:
                 if parts is not None and key in shape.excluded:
@@ -338,18 +371,16 @@ class Writer:
             return self._time(part, kind) if hasattr(part, "tzinfo") else _UNAMBIGUOUS[kind]
         if kind in (list, tuple, set, frozenset) and type(data) is list and len(data) == len(part):
             return self._sequence_type(kind.__name__, list(map(self._describe, part, data)))
-        if converter_for(kind):
-            return OWN
-        if isinstance(part, enum.Enum):
-            return self._enum(part)
-        if records.is_record(part) or values.is_named_tuple(kind):
+        if (method := _method(kind)) == "_record":
             return self._describe_record(part, data, shape_of(kind))
+        if method in ("_converted", "_enum_member"):
+            return OWN if method == "_converted" else self._enum(part)
         if isinstance(part, dict) and type(data) is dict and len(data) == len(part):
             with contextlib.suppress(Refusal):
                 keys = [self._key(key) for key in part]
                 if [each[0] for each in keys] == list(data):
                     members = dict(zip(data, map(self._describe, part.values(), data.values())))
-                    return self._mapping_type({"is": "dict"}, [each[1] for each in keys], members)
+                    return self._mapping_type({}, [each[1] for each in keys], members)
         for name in next((names for base, names in ENCODINGS_OF.items() if isinstance(part, base)), ()):
             with contextlib.suppress(ValueError, TypeError, ArithmeticError):
                 if name != "text" and ENCODINGS[name][1](data) == part:
@@ -361,25 +392,26 @@ class Writer:
         data = dict(zip(shape.fields, data)) if shape.is_tuple and type(data) is list else data
         if shape.kind in self._opaque or not (shape.is_root or type(data) is dict):
             unset = [
-                [list(path), names] for path, each in records.models_in(record, (), [])
+                [list(path), names] for path, each in records.walk(record) if records.is_model(type(each))
                 if (names := sorted(records.model_fields(type(each)).keys() - records.given_fields(each)))
             ]
             return self._add({"is": "model", "class": self._name(shape.kind), "unset": unset})
         if shape.is_root:
             inner = OWN if shape.serialized else self._describe(fields[shape.fields[0]], data)
             return self._add({"is": "root", "class": self._name(shape.kind), "of": inner})
-        pairs = ((key, shape.field_of.get(key, key)) for key in data)  # A computed member gets no type.
-        return self._record_type(record, shape, {
-            key: OWN if name in shape.serialized else self._describe(fields[name], data[key])
-            for key, name in pairs if name in fields
-        })
+        members: dict[str, Type] = {}
+        for key, item in data.items():
+            if (name := shape.field_of.get(key, key)) in fields:  # A computed member gets no type.
+                members[key] = OWN if name in shape.serialized else self._describe(fields[name], item)
+        return self._record_type(record, shape, members)
 
 
-def _union(flags: Iterable[int]) -> int:
-    whole = 0
-    for each in flags:
-        whole |= each
-    return whole
+def _is_restored(model: Any, text: str) -> bool:
+    """Whether pydantic alone shows that a model survives its JSON. Otherwise a walk decides, and names the field."""
+    with contextlib.suppress(TypeError, ValueError, ArithmeticError):
+        copy = records.read_model(type(model), text) if shape_of(type(model)).is_declarative else None
+        return copy is not None and copy == model and records.model_text(copy) == text  # Equality takes True for 1.
+    return False
 
 
 class ExactWriter(Writer):
@@ -391,14 +423,11 @@ class ExactWriter(Writer):
         self._scope, self._check = scope, check
         self.is_whole = True
 
-    def write(self, value: Any) -> Written:
-        kind = type(value)
-        if kind is str:
-            if "\0" in value or (not value.isascii() and UNSTORABLE.search(value)):
-                parts = enumerate(UNSTORABLE.split(value))
-                return [ord(part) if index % 2 else part for index, part in parts if part], "text"
-            return value, None
-        return (value, None) if kind is int or value is None else Writer.write(self, value)
+    def _string(self, value: str) -> Written:
+        if "\0" in value or (not value.isascii() and UNSTORABLE.search(value)):
+            parts = enumerate(UNSTORABLE.split(value))
+            return [ord(part) if index % 2 else part for index, part in parts if part], "text"
+        return value, None
 
     def _member(self, value: Any) -> Written:
         try:
@@ -429,38 +458,28 @@ class ExactWriter(Writer):
         if isinstance(value, collections.defaultdict) and value.default_factory is not None:
             if value.default_factory not in values.FACTORIES.values():
                 raise Refusal(": a replay cannot rebuild the factory of this defaultdict; return dict(...) of it")
-            return {"is": "dict", "factory": value.default_factory.__name__}
+            return {"factory": value.default_factory.__name__}
         is_known = type(value) in values.DICTIONARIES.values()
-        return {"is": "dict", "class": type(value).__name__} if is_known else {"is": "dict"}
+        return {"class": type(value).__name__} if is_known else {}
 
-    def _colliding(self, value: Mapping[Any, Any], node: dict[str, Any], as_json: bool) -> Written:
+    def _colliding(self, value: Mapping[Any, Any], node: Mapping[str, Any], as_json: bool) -> Written:
         return super()._colliding(value, node, True) if as_json else self._mapping(value, node, True)
 
-    def _outer_record(self, record: Any, shape: Shape) -> Written:
-        fields = getattr(record, "__dict__", {})
+    def _record(self, record: Any) -> Written:
+        shape, fields = shape_of(type(record)), getattr(record, "__dict__", {})
         is_usual = shape.is_simple and tuple(fields) == shape.fields and not (shape.has_extras and record.model_extra)
-        fields = fields if is_usual else self._written_fields(record, shape)
-        data, types = {}, []
-        for name, part in fields.items():
-            try:
-                data[name], found = self.write(part)
-            except Refusal as refusal:
-                data[name], found = self._unwritable(record, shape, name, refusal)
-            types.append(found)
-        given = records.given_fields(record) if shape.is_model else shape.fields
-        unset = tuple([name for name in shape.fields if name not in given])
-        others = {} if is_usual or shape.is_tuple else self._attributes(record, fields)
-
-        def make() -> dict[str, Any]:
-            node = {"is": "record", "class": self._name(shape.kind), "members": dict(zip(data, types))}
-            more = {
-                "declared": shape.declared if is_usual else "".join(shape.digests.get(each, "-" * 8) for each in data),
-                "names": {name: None for name in data if name not in shape.digests}, "unset": list(unset),
-                "attributes": others, "arguments": _arguments(shape.kind),
-            }
-            return {**node, **{name: each for name, each in more.items() if each}}
-
-        return data, self._node((shape, tuple(types), unset) if is_usual else repr(make()), make)
+        typed = self._write_parts(data := dict(fields) if is_usual else self._written_fields(record, shape), record)
+        unset = shape.field_set - records.given_fields(record) if shape.is_model else ()
+        key = (shape, unset, *typed.items()) if is_usual else None
+        if (index := self._indexes.get(key)) is not None:
+            return data, index
+        return data, self._add(self._record_node(
+            shape, {**dict.fromkeys(data), **typed},
+            declared=shape.declared if is_usual else "".join(shape.digests.get(each, "-" * 8) for each in data),
+            names=None if is_usual else {name: None for name in data if name not in shape.digests}, unset=unset,
+            attributes=None if is_usual or shape.is_tuple else self._attributes(record, data),
+            arguments=_arguments(shape.kind),
+        ), key)
 
     def _written_fields(self, record: Any, shape: Shape) -> dict[str, Any]:
         """A field that a model must never write is lost, unless it has its default."""
@@ -472,9 +491,9 @@ class ExactWriter(Writer):
                 fields[name] = _Excluded()
         return fields
 
-    def _unwritable(self, record: Any, shape: Shape, name: str, refusal: Refusal) -> Written:
+    def _unwritable(self, record: Any, name: str, refusal: Refusal) -> Written:
         """A model can write more types than the SDK, such as URLs."""
-        if name in shape.excluded:
+        if name in (shape := shape_of(type(record))).excluded:
             refusal = Loss(" is excluded from the JSON of its model, so it would be lost")
         elif shape.is_model and not isinstance(refusal, (Loss, _NoNumber)):
             with contextlib.suppress(Exception):

@@ -52,7 +52,7 @@ same "but not on the machine's other addresses" "$(peer ask 10.77.0.1 "$port")" 
 until_true "a template's endpoint on loopback works" answers "$(tasks_of plain)" peer_in "$client" ask '$(cat plain)'
 has "a task reaches a node on loopback" "$(within "$client" 'clusterctl status')" "the credential of a task is limited"
 same "and its DNS server" "$(peer_in "$client" resolve plain.service.clusterd)" 127.0.0.1
-cp -r "$networks_here/../../../sdk/python/clusterd" .
+cp -r "$networks_here/../../../sdk/python/clusterd" "$(python3 -c 'import msgspec; print(*msgspec.__path__)')" .
 cat >shop.py <<'END'
 import socket
 import clusterd
@@ -63,7 +63,7 @@ async def find(ctx: clusterd.Context) -> str:
 worker.run()
 END
 python=$(python3 -c 'import sys; print(sys.base_prefix)') # The sandbox hides build/python.
-job_file shop "job shop { type = worker network = \"shop\" files = [\"shop.py\", \"clusterd\"]
+job_file shop "job shop { type = worker network = \"shop\" files = [\"shop.py\", \"clusterd\", \"msgspec\"]
 	read_only = \"$python\" exec = [\"$(realpath "$(command -v python3)")\", \"shop.py\"] }"
 of a job run shop.flow >/dev/null || fail "the worker job is refused"
 until_true "a worker job in the network reaches its node" is a 1 "SELECT count(*) AS n FROM process WHERE name = 'Find'"

@@ -26,8 +26,8 @@ start_postgres() {
 	wait_for "PostgreSQL accepts connections" "$postgres_bin/pg_isready" -h 127.0.0.1 -U bench -d postgres
 }
 
-start_python_worker() { # [sdk-0.11|fast] [GC_THRESHOLD]
-	PYTHONPATH=$(python_sdk "$@") GC_THRESHOLD=${2:-} "${client_host[@]}" python3 "$programs/clusterd_function.py" >>node.log 2>&1 &
+start_python_worker() { # [sdk-0.11]
+	PYTHONPATH=$(python_sdk "$@") "${client_host[@]}" python3 "$programs/clusterd_function.py" >>node.log 2>&1 &
 }
 
 start_granian() { env -C "$programs" python3 -m granian --host 127.0.0.1 "$@" >>node.log 2>&1 & }
@@ -52,19 +52,19 @@ start_restate() { # mjs|py default|tuned
 	wait_for "Restate accepts the service" restate_accepts
 }
 
-start_http() { # clusterd|fast|sdk-0.11|restate|dbos mjs|py [SETTINGS]: sets url. The worker is the last process that it starts.
+start_http() { # clusterd|sdk-0.11|restate|dbos mjs|py [SETTINGS]: sets url. The worker is the last process that it starts.
 	export TOKEN=none
 	url=http://127.0.0.1:8080/Three/run
 	case $1 in
 	restate) start_restate "${@:2}" ;;
 	dbos) start_dbos "${@:2}" ;;
-	clusterd | fast | sdk-0.11)
+	clusterd | sdk-0.11)
 		use_build build
 		start_node
 		export CLUSTERD_DATA_DIR=$data
 		case $2 in
 		mjs) node "$(node_programs "$1")/clusterd-function.mjs" >>node.log 2>&1 & ;;
-		py) start_python_worker "$1" "${3:-}" ;;
+		py) start_python_worker "$1" ;;
 		esac
 		TOKEN=$(cat "$data/token") url="$(head -n 1 "$data/http-endpoint")/v1/workflows/Three/start?wait=30s"
 		;;
@@ -144,15 +144,16 @@ plan_restate() { prepare_node restate && has_restate && restate_ratios TypeScrip
 plan_dbos() { prepare_node dbos && has_dbos && http_ratios "DBOS, TypeScript:" "http clusterd mjs" "http dbos mjs"; }
 
 has_python_restate() {
-	python3 -c 'import restate, granian' 2>/dev/null ||
-		{ echo "Skipping Restate in Python: pip install restate-sdk granian" && return 1; }
+	python3 -c 'import restate, granian, msgspec' 2>/dev/null ||
+		{ echo "Skipping Restate in Python: pip install restate-sdk granian msgspec" && return 1; }
 	prepare_node python && has_restate
 }
 
 plan_python() { has_python_restate && restate_ratios Python py; }
 
 plan_dbos-python() {
-	python3 -c 'import dbos, granian' 2>/dev/null || { echo "Skipping DBOS in Python: pip install dbos granian" && return 1; }
+	python3 -c 'import dbos, granian, msgspec' 2>/dev/null ||
+		{ echo "Skipping DBOS in Python: pip install dbos granian msgspec" && return 1; }
 	prepare_programs dbos-python && has_postgres &&
 		http_ratios "DBOS, Python:" "http clusterd py" "$(with_settings "http dbos py" 16 4 32 async)"
 }

@@ -1,16 +1,8 @@
 # shellcheck shell=bash disable=SC2034,SC2154 # variables shared with tools/bench/compare
 # The CPU time of a worker with this tree's SDK against that with the SDK of release 0.11. Both use this build's node.
-# The same with and without msgspec.
 
-python_sdk() { # sdk-0.11|fast|ANOTHER_SYSTEM: prints the search path
-	case ${1:-} in
-	sdk-0.11) echo "$results/0.11/sdk/python" ;;
-	fast) echo "$root/sdk/python" ;;
-	*)
-		mkdir -p "$results/plain" && echo 'raise ModuleNotFoundError' >"$results/plain/msgspec.py"
-		echo "$root/sdk/python:$results/plain"
-		;;
-	esac
+python_sdk() { # [sdk-0.11|ANOTHER_SYSTEM]: prints the search path
+	[ "${1:-}" = sdk-0.11 ] && echo "$results/0.11/sdk/python" || echo "$root/sdk/python"
 }
 
 node_programs() { # sdk-0.11|ANOTHER_SYSTEM: prints the directory in which the programs import that SDK
@@ -35,13 +27,4 @@ plan_sdk-typescript() {
 	cp -r "$programs" "$results/0.11/programs"
 	build_typescript_sdk "$results/0.11" "$results/0.11/programs"
 	sdk_ratios TypeScript mjs
-}
-
-plan_fast() {
-	local tuned="http fast py 50000"
-	prepare_programs fast python3 || return
-	python3 -c 'import msgspec' 2>/dev/null || { echo "Skipping fast: pip install msgspec" && return 1; }
-	ratios_with_values "With msgspec and without: worker's microseconds" worker "http "{fast,clusterd}" py"
-	has_python_restate || return
-	http_ratios "Restate, Python with msgspec and threshold:" "$tuned" "$(with_settings "http restate py" tuned default)"
 }

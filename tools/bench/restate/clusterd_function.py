@@ -1,14 +1,12 @@
 """The counterpart of restate_service.py, and two functions whose steps take 50 ms."""
 
-import os
 import time
 
 import clusterd
 from payloads import Value, pack, unpack
 
 STEP_SECONDS = 0.05
-options = {"gc_threshold": int(os.environ["GC_THRESHOLD"])} if os.environ.get("GC_THRESHOLD") else {}
-worker = clusterd.Worker(concurrency=256, **options)
+worker = clusterd.Worker(concurrency=256)
 
 
 async def add_one(n: int) -> Value:

@@ -56,7 +56,7 @@ def _unset_fields(model: Any) -> list[Any]:
     """A model's JSON does not say which fields had their defaults, but `exclude_unset` depends on it."""
     found = [
         [list(path), sorted(records.model_fields(type(part)).keys() - records.given_fields(part))]
-        for path, part in records.models_in(model, (), [])
+        for path, part in records.walk(model) if is_model(type(part))
     ]
     return [each for each in found if each[1]]
 

@@ -9,11 +9,11 @@ import contextlib
 import gc
 import importlib.machinery
 import importlib.util
-import multiprocessing
 import os
 import sys
 import types
 from typing import Any, NamedTuple, TypeVar
+lazy import multiprocessing
 
 ALIAS = "__mp_main__"
 GUARDS = "__name__ == '__main__'", "'__main__' == __name__"
