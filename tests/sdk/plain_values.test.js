@@ -24,6 +24,7 @@ const OTHERS = [
   new Date(NaN), new (class Day extends Date {})(0), Object.assign(new Date(0), { a: 1 }), hidden(new Date(0)), [undefined],
   Object.assign(new Date(0), { [Symbol("a")]: 1 }), Object.assign([], { [Symbol("a")]: 1 }), Object.create(Date.prototype),
   Object.setPrototypeOf([], Object.prototype), Object.create(Array.prototype),
+  Object.defineProperty({}, "toJSON", { value: () => 1 }),
 ];
 
 function* generated() {
@@ -111,20 +112,31 @@ test("a verdict is found, written and compared as in release 0.9", () => {
   assert.ok(["isUnchanged true", "isUnchanged false", "canBeRecorded false"].every((one) => seen.has(one)));
 });
 
-test("what the release has recorded is decoded as before, and a kept copy equals that", () => {
-  let copies = 0;
+test("what the release has recorded is decoded as before, and so is the text that a worker keeps", () => {
+  let texts = 0;
   for (const [seed, value] of generated()) {
     const { text } = fate((warn) => released.packExact(value, "the value", warn));
     if (text === undefined) continue;
-    const kept = [];
-    fate(() => current.packExact(value, "the value", (copy) => kept.push(copy)));
-    copies += kept.length;
-    for (const got of [current.unpackExact(current.decode(text)), ...kept])
+    const { text: kept } = fate(() => current.packExact(value, "the value"));
+    const restored = [current.unpackExact(current.decode(text))];
+    if (kept !== undefined) texts += restored.push(current.unpackExactText(kept));
+    for (const got of restored)
       assert.equal(show(got), show(released.unpackExact(released.decode(text))), `seed ${seed}`);
   }
-  assert.ok(copies > 0);
-  current.packExact([DATES[0]], "the value", (copy) => (copies = copy));
-  assert.ok(copies[0] instanceof Date && copies[0] !== DATES[0]);
+  assert.ok(texts > 0);
+});
+
+test("what is written of a getter is what was checked", () => {
+  for (const holder of [{}, [0]]) {
+    for (const goodReads of [1, 2]) {
+      let reads = 0;
+      const get = () => (++reads <= goodReads ? 1 : NaN);
+      const { text, error } = fate(() =>
+        current.pack(Object.defineProperty(holder, 0, { get, enumerable: true, configurable: true }), "it"),
+      );
+      assert.match(text ?? error, /1|is NaN/);
+    }
+  }
 });
 
 for (const cache of [0, 100])
@@ -133,14 +145,20 @@ for (const cache of [0, 100])
     t.after(stop);
     const [worker, row] = [new Worker({ client, cache }), [1]];
     const main = worker.workflow("Main", async (ctx) => {
-      const got = await ctx.run("read", () => ({ rows: [row, row] }));
+      // The worker keeps these results, which are long enough, and the node sends the last one back.
+      const reading = ctx.run("read", () => ({ rows: [row, row], text: "é😀".repeat(20) }));
+      row.push("too late");
+      const got = await reading;
       got.rows[0].push(2);
+      const rich = await ctx.run("rich", () => [new Date(5), new Map([[2n ** 70n, 2 ** 60]]), { $date: -0 }]);
       const [day] = await ctx.run("day", () => [new Date(5)]);
-      return [got, day.getTime()];
+      return [got.rows, got.text, show(rich), day.getTime()];
     });
     await worker.declare();
-    await serving(worker, async () => assert.deepEqual(await client.run(main), [{ rows: [[1, 2], [1]] }, 5]));
-    assert.deepEqual(row, [1]);
+    const rich = show([new Date(5), new Map([[2n ** 70n, 2 ** 60]]), { $date: -0 }]);
+    const expected = [[[1, 2], [1]], "é😀".repeat(20), rich, 5];
+    await serving(worker, async () => assert.deepEqual(await client.run(main), expected));
+    assert.deepEqual(new Set(row), new Set([1, "too late"]));
   });
 
 test("a tag is noticed however it is spelled", async () => {
@@ -162,7 +180,8 @@ test("a tag is noticed however it is spelled", async () => {
 test("a converter for Date takes precedence", () => {
   const [now, before] = [current, previous].map((sdk) => {
     sdk.registerConverter(Date, { name: "Date", encode: Number, decode: (ms) => new Date(ms - (ms % 2)) });
-    return DATES.map((date) => [fate(sdk.packExact, { date }), sdk.canBeRecorded({ date })]);
+    return DATES.map((date) => [fate(() => sdk.packExact({ date }, "it")).text, sdk.canBeRecorded({ date })]);
   });
+  assert.deepEqual(now[0], ['{"date":{"$class":"Date","value":0}}', true]);
   assert.deepEqual(now, before);
 });

@@ -58,6 +58,7 @@ test("integers keep their digits, and numbers stay numbers", () => {
   };
   assert.deepEqual(decode(encode(value)), value);
   assert.equal(decode("12345678901234567890"), 12345678901234567890n);
+  assert.deepEqual(decode('[{"__proto__":[-9007199254740993]}]'), [{ ["__proto__"]: [-9007199254740993n] }]);
   assert.deepEqual(decode("[1234567890123456.5, 0.12345678901234567]"), [1234567890123456.5, 0.12345678901234566]);
 });
 

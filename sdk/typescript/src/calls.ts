@@ -123,9 +123,14 @@ export function recordedTraceback({ traceback, thrown }: Failed): string {
 
 /** The members of a result, as JSON without braces. */
 export function resultMembers(result: Result): string {
+  return "".concat(...resultPieces(result));
+}
+
+/** The same in pieces, of which the value is one. */
+export function resultPieces(result: Result): string[] {
   if (typeof result === "string") {
     const [json, types] = split(result);
-    return types ? `"output":${json},"metadata":{"types":${types}}` : `"output":${json}`;
+    return types ? ['"output":', json, `,"metadata":{"types":${types}}`] : ['"output":', json];
   }
   const { type, message, retry, timedOut, extras = "" } = result;
   const members = {
@@ -137,7 +142,7 @@ export function resultMembers(result: Result): string {
     retry_after_ms: result.retryAfterMs,
     metadata: result.isRejected ? { rejected: true } : undefined,
   };
-  return JSON.stringify(members).slice(1, -1) + extras;
+  return [JSON.stringify(members).slice(1, -1), extras];
 }
 
 /** The same for a pool, which takes only the message of a failure. */
@@ -194,8 +199,6 @@ export class Attempt implements Call {
   run?: Run;
   source?: Source;
   onCall?: () => void;
-  /** A copy of the result of a `ctx.run`, if that is plain data. */
-  kept?: unknown;
   /** Called if its function still runs some time after its timeout. */
   onStuck?: () => void;
   #timeoutMs = Infinity;
@@ -415,7 +418,7 @@ export class Attempt implements Call {
     this.#ended = true;
     try {
       if (plain) return checkSize(encodePlain(output, "the result"), "the result", INLINE_BYTES_MAX);
-      if (exact) return packExact(output, "the result", (copy) => (this.kept = copy));
+      if (exact) return packExact(output, "the result");
       const packed = pack(output, "the result");
       return withoutTypes ? split(packed)[0] : packed;
     } catch (error) {

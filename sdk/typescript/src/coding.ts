@@ -113,10 +113,10 @@ export class Coder {
 
   // --- sending
 
-  /** Whether `seal` may change the message that has this JSON. */
+  /** Whether `seal` may change the message that has this JSON. A search that begins with a quote is slow in JSON. */
   changes(text: string): boolean {
     const isLarge = text.length * 3 > USUAL_BYTES && Buffer.byteLength(text) > USUAL_BYTES;
-    return this.codec !== undefined || isLarge || text.includes('"$encoded"');
+    return this.codec !== undefined || isLarge || (text.includes("$encoded") && text.includes('"$encoded"'));
   }
 
   async #wrap(value: unknown): Promise<unknown> {

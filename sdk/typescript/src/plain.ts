@@ -7,30 +7,6 @@ import { converterOf } from "./converters.js";
 const UNSENDABLE_ESCAPE = /\\u(?:0000|d)/; // JSON.stringify escapes a surrogate only if it is unpaired.
 const COMPARED_LEVELS = 30; // Even with a tag at each of these levels, a value is not too deep to be recorded.
 
-/** Stands for a Date in a copy until that is written. Its JSON is the tagged form. */
-class Stamp {
-  readonly $date: string;
-  readonly #date: Date;
-
-  constructor(date: Date) {
-    this.#date = new Date(+date);
-    this.$date = this.#date.toJSON() ?? "invalid";
-  }
-
-  get date(): Date {
-    return this.#date;
-  }
-}
-
-/** The state of one walk. */
-interface Walk {
-  readonly exact: boolean;
-  /** The Stamp that was made last. Comparing with it costs less than `instanceof`. */
-  newest?: Stamp;
-  /** Each array or object of the copy that has a Stamp, and the key of that Stamp. */
-  stamped?: [holder: object, key: string | number][];
-}
-
 /** Whether a library has changed what all arrays or objects inherit. */
 function hasOtherPrototypes(): boolean {
   return "toJSON" in Array.prototype || Object.keys(Object.prototype).length > 0 || converterOf({}) !== undefined;
@@ -42,65 +18,56 @@ function isBareDate(value: object): value is Date {
 }
 
 /**
- * Returns a copy, so that a getter runs only once, or undefined if the value is not plain.
+ * Returns what JSON.stringify has to write, or undefined if the value is not plain. That is a copy, because a getter could
+ * give JSON.stringify something else than it gave the check.
  * @param levels How many levels of arrays and objects it may have.
  */
-function plainCopy(value: unknown, levels: number, walk: Walk): unknown {
+function plainCopy(value: unknown, levels: number, exact: boolean): unknown {
   if (typeof value === "string" || typeof value === "boolean" || value === null) return value;
   if (typeof value === "number")
     return Math.abs(value) <= Number.MAX_SAFE_INTEGER && !Object.is(value, -0) ? value : undefined;
   if (typeof value !== "object" || levels === 0) return undefined;
   const prototype: unknown = Object.getPrototypeOf(value);
-  if (Array.isArray(value)) return prototype === Array.prototype ? copyOfArray(value, levels, walk) : undefined;
-  if (prototype === Object.prototype) return copyOfObject(value, levels, walk);
-  return walk.exact && isBareDate(value) ? (walk.newest = new Stamp(value)) : undefined;
+  if (Array.isArray(value)) return prototype === Array.prototype ? copyOfArray(value, levels, exact) : undefined;
+  if (prototype === Object.prototype) return copyOfObject(value, levels, exact);
+  return exact && isBareDate(value) ? { $date: value.toJSON() ?? "invalid" } : undefined;
 }
 
-function copyOfArray(list: unknown[], levels: number, walk: Walk): unknown[] | undefined {
-  if (Object.getOwnPropertyNames(list).length !== list.length + 1) return undefined; // Its indexes, and `length`.
-  const copy: unknown[] = [];
-  for (let index = 0; index < list.length; index++) {
-    const item = plainCopy(list[index], levels - 1, walk);
+function copyOfArray(list: unknown[], levels: number, exact: boolean): unknown[] | undefined {
+  // A named member changes the number of values, unless the list also has a hole, which the loop finds.
+  const copy = Object.values(list);
+  if (copy.length !== list.length) return undefined;
+  for (let index = 0; index < copy.length; index++) {
+    const item = plainCopy(list[index], levels - 1, exact);
     if (item === undefined) return undefined;
-    if (item === walk.newest) (walk.stamped ??= []).push([copy, index]);
-    copy.push(item);
+    if (item !== copy[index]) copy[index] = item;
   }
   return copy;
 }
 
-function copyOfObject(object: object, levels: number, walk: Walk): object | undefined {
-  if (Object.getOwnPropertySymbols(object).length > 0) return undefined;
+function copyOfObject(object: { toJSON?: unknown }, levels: number, exact: boolean): object | undefined {
+  if (typeof object.toJSON === "function") return undefined; // The copy would lack one that is not enumerable.
   const copy: Record<string, unknown> = { ...object };
-  let count = 0;
   for (const key in copy) {
-    count++;
     const member = copy[key];
     if (key[0] === "$" || key === "__proto__") return undefined;
-    if (typeof member === "string") continue;
-    if (member === undefined) delete copy[key];
-    else if ((copy[key] = plainCopy(member, levels - 1, walk)) === undefined) return undefined;
-    else if (walk.newest && copy[key] === walk.newest) (walk.stamped ??= []).push([copy, key]);
+    if (member === undefined) continue;
+    const part = plainCopy(member, levels - 1, exact);
+    if (part === undefined) return undefined;
+    if (typeof member === "object") copy[key] = part;
   }
-  return count === Object.getOwnPropertyNames(object).length ? copy : undefined;
+  return copy;
 }
-
-/** Gets what decoding and restoring the JSON would give. */
-export type Keep = (copy: unknown) => void;
 
 /**
  * The JSON of a value that is plain data with at most this many levels, or else undefined.
  * @param exact The value may have Dates.
  */
-export function stringifyPlain(value: object, levels: number, exact: boolean, keep?: Keep): string | undefined {
-  if (hasOtherPrototypes()) return undefined;
-  const walk: Walk = { exact, newest: undefined, stamped: undefined };
-  const copy = plainCopy(value, levels, walk);
+export function stringifyPlain(value: object, levels: number, exact: boolean): string | undefined {
+  const copy = hasOtherPrototypes() ? undefined : plainCopy(value, levels, exact);
   if (copy === undefined) return undefined;
   const text = JSON.stringify(copy);
-  if (text.includes("\\u") && UNSENDABLE_ESCAPE.test(text)) return undefined;
-  for (const [holder, key] of walk.stamped ?? []) Reflect.set(holder, key, (Reflect.get(holder, key) as Stamp).date);
-  keep?.(copy instanceof Stamp ? copy.date : copy);
-  return text;
+  return text.includes("\\u") && UNSENDABLE_ESCAPE.test(text) ? undefined : text;
 }
 
 function compare(left: unknown, right: unknown, levels: number): boolean | undefined {

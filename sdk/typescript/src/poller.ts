@@ -10,7 +10,7 @@
 import { randomUUID } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { hostname } from "node:os";
-import { failed, resultMembers } from "./calls.js";
+import { failed, resultPieces } from "./calls.js";
 import type { Assignment, Attempt, CallId, Failed, Release, Result } from "./calls.js";
 import type { Host } from "./code/host.js";
 import { isInSlice } from "./code/turns.js";
@@ -29,7 +29,7 @@ import {
   type Request,
   type Transport,
 } from "./transport.js";
-import { decode } from "./values.js";
+import { decode, mayHaveTags } from "./values.js";
 import { countPauses, setStandIn } from "./watchdog.js";
 
 const WAIT_MS = 4000;
@@ -86,7 +86,7 @@ interface PollResponse {
 /** If no name in the text begins with "$", the results in it need not be searched for a tag. */
 function parseResponse(text: string): unknown {
   const response = decode(text) as Partial<PollResponse> | null;
-  if (!(text.includes("$") && text.includes('"$'))) for (const call of response?.calls ?? []) call.isPlain = true;
+  if (!mayHaveTags(text)) for (const call of response?.calls ?? []) call.isPlain = true;
   return response;
 }
 
@@ -94,6 +94,14 @@ function sizeOf({ result }: Held): number {
   return typeof result === "string"
     ? result.length
     : result!.message.length + result!.traceback.length + (result!.extras?.length ?? 0);
+}
+
+/** Encodes the pieces as UTF-8. Joining them first would copy every result twice more before it is sent. */
+function toBytes(pieces: string[]): Buffer {
+  const bytes = Buffer.allocUnsafe(pieces.reduce((size, piece) => size + Buffer.byteLength(piece), 0));
+  let size = 0;
+  for (const piece of pieces) size += bytes.write(piece, size);
+  return bytes.subarray(0, size);
 }
 
 function newController(): AbortController {
@@ -362,7 +370,7 @@ export class Poller {
     });
   }
 
-  #post(pinned: Pinned, body: string, timeoutMs: number): Promise<PollResponse> {
+  #post(pinned: Pinned, body: string | Buffer, timeoutMs: number): Promise<PollResponse> {
     return pinned.post("/v1/workers/poll", body, timeoutMs, this.#polls.signal, parseResponse);
   }
 
@@ -422,7 +430,7 @@ export class Poller {
     });
   }
 
-  #takeBody(batch: Map<CallId, Held>, logs: LogText[], waitMs: number, large: boolean): string {
+  #takeBody(batch: Map<CallId, Held>, logs: LogText[], waitMs: number, large: boolean): Buffer {
     const head = JSON.stringify(this.#introduction());
     const state = JSON.stringify({
       concurrency: this.#target || this.stopping ? 0 : this.#service.concurrency(),
@@ -435,8 +443,12 @@ export class Poller {
       logs: logs.length === 0 ? undefined : logs,
     });
     this.#offerChanged &&= large;
-    const results = [...batch].map(([call, held]) => `{"call":${JSON.stringify(call)},${resultMembers(held.result!)}}`);
-    return `${head.slice(0, -1)},${state.slice(1, -1)},"results":[${results.join(",")}]}`;
+    const results = [...batch].flatMap(([call, { result }], index) => [
+      `${index > 0 ? "," : ""}{"call":${JSON.stringify(call)},`,
+      ...resultPieces(result!),
+      "}",
+    ]);
+    return toBytes([`${head.slice(0, -1)},${state.slice(1, -1)},"results":[`, ...results, "]}"]);
   }
 
   async #poll(batch: Map<CallId, Held>, large: boolean): Promise<void> {

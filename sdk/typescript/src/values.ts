@@ -10,7 +10,7 @@
 import { randomUUID } from "node:crypto";
 import { isDeepStrictEqual, types } from "node:util";
 import { converterOf, rebuild, type Converted, type Converter } from "./converters.js";
-import { stringifyPlain, type Keep } from "./plain.js";
+import { stringifyPlain } from "./plain.js";
 import { mask } from "./secrets.js";
 import { TypeTable, withTypes, type Type } from "./value-types.js";
 
@@ -20,8 +20,6 @@ export const VALUE_BYTES_MAX = 64 << 20; // For a value that goes into a stored 
 const UNSENDABLE = /\0|\p{Surrogate}/u;
 const MAYBE_UNSENDABLE = /[\0\ud800-\udfff]/;
 const ESCAPE_IN_TAG = /\\u00(?:24|6|73)/; // It may spell a character of "$class" or "$encoded".
-const SIXTEEN_DIGITS = new RegExp("\\d".repeat(16)); // V8 searches for this several times as fast as for \d{16}.
-const MAYBE_LARGE_INTEGER = new RegExp(`[:,[\\s]-?${SIXTEEN_DIGITS.source}`);
 
 /** The type that a value of type `T` has after it has been sent. For example, `undefined` arrives as `null`. */
 export type Json<T> = unknown extends T
@@ -177,7 +175,7 @@ function writeConverted(value: object, converter: Converter<unknown>, depth: num
   try {
     const data = converter.encode(value);
     const text = write(data, true, depth + 2);
-    const copy = converter.decode(restoreExact(decode(text)));
+    const copy = converter.decode(unpackExactText(text));
     if (Object.getPrototypeOf(copy ?? 0) !== Object.getPrototypeOf(value))
       throw refuse(`returns ${copy ? `an instance of ${className(copy)}` : copy} for it`);
     const again = write(converter.encode(copy), true, depth + 2);
@@ -320,14 +318,13 @@ interface Form {
   withoutConverters?: boolean;
   withTypes?: boolean;
   refuses?: Refuses;
-  keep?: Keep;
 }
 
 const always: Refuses = () => true;
 
 function writeTop(value: unknown, what: string, form: Form): Packed {
   const { exact = false } = form;
-  const plain = typeof value === "object" && value !== null && stringifyPlain(value, DEPTH_MAX, exact, form.keep);
+  const plain = typeof value === "object" && value !== null && stringifyPlain(value, DEPTH_MAX, exact);
   if (plain) return plain;
   const outer = { refuses, converts, table }; // A toJSON method or a converter may encode something itself.
   [refuses, converts] = [form.refuses, !form.withoutConverters];
@@ -373,12 +370,23 @@ function endOfString(text: string, start: number): number {
   return text.length;
 }
 
+/** Whether JSON.parse may have rounded an integer. A walk finds that much faster than a search of the text for digits. */
+function hasLargeNumber(value: unknown): boolean {
+  if (typeof value === "number") return Math.abs(value) > Number.MAX_SAFE_INTEGER;
+  if (typeof value !== "object" || value === null) return false;
+  if (Array.isArray(value)) return value.some(hasLargeNumber);
+  for (const key in value)
+    if (Object.prototype.hasOwnProperty.call(value, key) && hasLargeNumber(value[key as never])) return true;
+  return false;
+}
+
 /** Like JSON.parse, but an integer that a number cannot hold exactly becomes a bigint. */
 export function decode(text: string): unknown {
   const mayHideTag = text.includes("\\u00") && ESCAPE_IN_TAG.test(text);
   hasSeenClass ||= mayHideTag || text.includes("$class");
   hasSeenEncoded ||= mayHideTag || text.includes("$encoded");
-  if (!SIXTEEN_DIGITS.test(text) || !(MAYBE_LARGE_INTEGER.test(text) || /^-?\d/.test(text))) return JSON.parse(text);
+  const parsed: unknown = JSON.parse(text);
+  if (!hasLargeNumber(parsed)) return parsed;
   const marker = randomUUID();
   const token = /"|-?\d[\d.eE+-]*/g;
   let marked = "";
@@ -391,7 +399,7 @@ export function decode(text: string): unknown {
       copied = token.lastIndex;
     }
   }
-  if (copied === 0) return JSON.parse(text);
+  if (copied === 0) return parsed;
   return JSON.parse(marked + text.slice(copied), (_, value: unknown) =>
     typeof value === "string" && value.startsWith(marker) ? BigInt(value.slice(marker.length)) : value,
   );
@@ -423,8 +431,8 @@ export function restoreExact(value: unknown): unknown {
   const keys = Object.keys(value);
   // Most objects are plain data, which a loop copies much faster than entries do.
   if (keys[0]?.[0] !== "$" && !Object.hasOwn(value, "__proto__")) {
-    const copy: Record<string, unknown> = {};
-    for (const key of keys) copy[key] = restoreExact((value as Record<string, unknown>)[key]);
+    const copy: Record<string, unknown> = { ...value };
+    for (const key of keys) if (typeof copy[key] === "object") copy[key] = restoreExact(copy[key]);
     return copy;
   }
   const entries = Object.entries(value).map(([key, member]) => [key, restoreExact(member)] as const);
@@ -476,9 +484,19 @@ export function packBare(value: unknown, what: string): string {
   return checkSize(encode(value, what), what);
 }
 
-/** @param keep Gets a copy of a value that is plain data. */
-export function packExact(value: unknown, what: string, keep?: Keep): string {
-  return checkSize(writeTop(value, what, { exact: true, refuses: always, keep }), what);
+export function packExact(value: unknown, what: string): string {
+  return checkSize(encodeExact(value, what), what);
+}
+
+/** Whether a name in this JSON may begin with "$". The first search is much faster, and usually decides. */
+export function mayHaveTags(text: string): boolean {
+  return text.includes("$") && text.includes('"$');
+}
+
+/** Takes the output of `packExact` itself, in which every bigint has a tag. Throws ConversionError. */
+export function unpackExactText(text: string): unknown {
+  const value: unknown = JSON.parse(text);
+  return mayHaveTags(text) ? restoreExact(value) : value;
 }
 
 /** Takes decoded JSON and the types that came with it. Throws ConversionError. */

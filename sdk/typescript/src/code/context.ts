@@ -9,7 +9,7 @@ import { ORIGIN } from "../middleware.js";
 import { checkLabel, linkMembers, type InstanceId, type LinkOptions } from "../options.js";
 import { openStream, type Stream } from "../outbox.js";
 import { checked, checkMethods } from "../signatures.js";
-import { decode, packBare, unpack, unpackExact, type Json } from "../values.js";
+import { decode, packBare, unpack, unpackExact, unpackExactText, type Json } from "../values.js";
 import type { Execution } from "./execution.js";
 import type {
   AskOptions,
@@ -156,6 +156,7 @@ export class Context<Args = object> {
     };
     const resolve = (outcome: Success) => {
       if (op === "signal") (execution.unread ??= new Unread()).receive(outcome, operation);
+      if (outcome.keptText !== undefined) return settle(unpackExactText(outcome.keptText));
       if (op === "run" && outcome.isPlain) return settle(outcome.value);
       settle(
         WITHOUT_RESULT.includes(op) && !convert

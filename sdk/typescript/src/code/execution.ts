@@ -43,7 +43,7 @@ export class Execution {
   onStall?: (message: string) => void; // Called as soon as the watchdog has stopped the function.
   ctx?: Context;
   checkedRuns = 0;
-  kept?: Map<number, unknown>; // The results of runs, from their answer until their outcome.
+  kept?: Map<number, string>; // The encoded results of runs, from their answer until their outcome.
   readonly interrupted: string[] = []; // The steps that were cancelled or have timed out.
   mayHoldBody = false; // Set if the body may wait for the verdict on its arguments to be recorded.
   isSilent = false; // Set if it is replayed only to see what it does, and none of its commands is sent.

@@ -25,6 +25,7 @@ import type { Run } from "./run.js";
 import { hasTimeLeft } from "./turns.js";
 
 const QUICK_MS = 20; // The result of a run that ends within this time travels with its command.
+const KEPT_CHARACTERS_MIN = 32; // The node sends a shorter result back, which costs no more than keeping it.
 const ADOPTION_MS = 30000;
 const REPLAYER_MS = 30000; // How long an unused replayer keeps its journal.
 const STALLED_MAX = 1000;
@@ -114,7 +115,7 @@ function addKept({ kept, position }: Execution, outcomes: Outcome[], until: numb
   for (const outcome of outcomes) {
     if (outcome.type !== "result" || !outcome.kept || outcome.seq <= position || outcome.seq > until) continue;
     if (!kept?.has(outcome.ref)) return false;
-    [outcome.value, outcome.isPlain] = [kept.get(outcome.ref), true];
+    outcome.keptText = kept.get(outcome.ref);
   }
   return true;
 }
@@ -340,9 +341,8 @@ export class Host {
   #report({ assignment }: Serving, execution: Execution, command: Command, { attempt, ended }: Early): void {
     this.#takeEarly(attempt.instance, attempt.ref);
     attempt.logTo((text) => this.session.log(assignment.call, text, attempt.ref));
-    const keeps = attempt.kept !== undefined && typeof ended === "string";
-    if (keeps) (execution.kept ??= new Map()).set(attempt.ref, attempt.kept);
-    attempt.kept = undefined;
+    const keeps = typeof ended === "string" && ended.length >= KEPT_CHARACTERS_MIN;
+    if (keeps) (execution.kept ??= new Map()).set(attempt.ref, ended);
     extend(command, (keeps ? '"kept":true,' : "") + resultMembers(ended!));
   }
 

@@ -35,6 +35,8 @@ export type Outcome = { seq: number; time_ms: number } & (
       entries?: Batched[];
       /** Set in place of `value` if the worker has kept that. */
       kept?: boolean;
+      /** The encoded value that the worker has kept. It is decoded only when the function gets it. */
+      keptText?: string;
       /** Set if the value has no tags and is delivered only once, so that the function can have it as it is. */
       isPlain?: boolean;
     }

@@ -1,6 +1,6 @@
 // What a schema has made of the arguments or of a signal. A schema may read the clock or draw a UUID, so its verdict is
 // recorded, and a replay takes it from the journal.
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import type { Schema } from "../definitions.js";
 import { ConversionError } from "../converters.js";
 import { comparePlain } from "../plain.js";
@@ -168,8 +168,5 @@ export function pathsRead(schema: Schema, value: unknown, without?: string): Set
 
 /** A digest of those paths. It tells a field that newer code has added from one that the same schema has left out before. */
 export function fieldsOf(paths: Set<string>): string {
-  return createHash("sha256")
-    .update([...paths].sort().join())
-    .digest("hex")
-    .slice(0, 12);
+  return hash("sha256", [...paths].sort().join()).slice(0, 12);
 }
