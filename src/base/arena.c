@@ -40,7 +40,7 @@ void arena_reset(struct arena *arena)
 	}
 }
 
-void *arena_alloc(struct arena *arena, size_t size)
+void *arena_alloc_dirty(struct arena *arena, size_t size)
 {
 	const size_t unit = alignof(max_align_t);
 	struct arena_block *block = arena->blocks;
@@ -56,21 +56,26 @@ void *arena_alloc(struct arena *arena, size_t size)
 	void *memory = block->data + block->used;
 	block->used += size;
 	arena->used += size;
-	memset(memory, 0, size);
 	return memory;
+}
+
+void *arena_alloc(struct arena *arena, size_t size)
+{
+	return memset(arena_alloc_dirty(arena, size), 0, size);
 }
 
 void *arena_try(struct arena *arena, size_t size)
 {
 	if (arena->limit != 0 && (arena->used > arena->limit || size > arena->limit - arena->used))
 		return NULL;
-	return arena_alloc(arena, size);
+	return arena_alloc_dirty(arena, size);
 }
 
 char *arena_string(struct arena *arena, struct slice slice)
 {
-	char *copy = arena_alloc(arena, slice.size + 1);
+	char *copy = arena_alloc_dirty(arena, slice.size + 1);
 	if (slice.size != 0)
 		memcpy(copy, slice.data, slice.size);
+	copy[slice.size] = '\0';
 	return copy;
 }

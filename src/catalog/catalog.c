@@ -13,6 +13,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #define BUSY_TIMEOUT_MS 100 /* for the short locks of readers that recover or begin */
 #define WAL_HEADER_SIZE 32
@@ -93,6 +95,10 @@ static int copy_template(struct catalog *catalog)
 		sqlite3_backup_finish(copy);
 	}
 	sqlite3_close(source);
+	/* A node reads the template only once, so its pages need not stay in memory. */
+	uintptr_t page = (uintptr_t)getpagesize(), start = (uintptr_t)schema_template;
+	uintptr_t first = (start + page - 1) / page * page, end = (start + schema_template_size) / page * page;
+	madvise((void *)first, end - first, MADV_DONTNEED);
 	return code == SQLITE_DONE ? 0 : catalog_failure(catalog, code, "migrate");
 }
 
@@ -114,6 +120,8 @@ static int migrate(struct catalog *catalog, int64_t version)
 		result = catalog_meta_set_number(catalog, "schema_version", CATALOG_SCHEMA_VERSION);
 	if (result == 0)
 		result = run(catalog, "COMMIT", "migrate");
+	sqlite3_db_release_memory(catalog->database);
+	wal_writes_release_memory(catalog->writes);
 	return result;
 }
 

@@ -22,7 +22,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define CATALOG_SCHEMA_VERSION 13
+#define CATALOG_SCHEMA_VERSION 14
 
 struct catalog;
 
@@ -134,7 +134,8 @@ int catalog_process_insert(struct catalog *catalog, const struct catalog_process
 	NEXT(struct slice, started_by, text) /* NULL: unknown */
 struct catalog_instance { ROW_MEMBERS(INSTANCE_COLUMNS) };
 int catalog_instance_insert(struct catalog *catalog, const struct catalog_instance *instance);
-/* state, result, error, finished_ms, step, failing, phase; limits, if they are given, when it had finished and goes on. */
+/* state, result, error, finished_ms, step, failing, phase; limits, if they are given, when it had finished and goes on.
+ * The result of a completed instance must never change, because its calls may refer to it. */
 int catalog_instance_update(struct catalog *catalog, const struct catalog_instance *instance);
 /* ERR_NOT_FOUND. Slices are valid until the next call of this function. */
 int catalog_instance_read(struct catalog *catalog, uint64_t id, struct catalog_instance *ret_instance);
@@ -181,7 +182,11 @@ int catalog_space(struct catalog *catalog, struct catalog_space *ret_space);
 	NEXT(uint32_t, earlier, number)  /* of the others, the ones made before the instance was last retried */ \
 	NEXT(uint32_t, crashes, number)  /* its latest attempts, as far as they were lost with their workers */ \
 	NEXT(uint32_t, batch_max, optional) /* A wait for a batch takes at most this many signals. */
-struct catalog_call { ROW_MEMBERS(CALL_COLUMNS) };
+/* The table pi_call_row also has these, which only tables/call_values.c sets. */
+#define CALL_SHARING_COLUMNS(FIRST, NEXT) \
+	FIRST(uint64_t, args_key, optional) NEXT(struct slice, args_end, text) NEXT(uint64_t, result_key, optional)
+#define CALL_ROW_COLUMNS(FIRST, NEXT) CALL_COLUMNS(FIRST, NEXT) CALL_SHARING_COLUMNS(NEXT, NEXT)
+struct catalog_call { ROW_MEMBERS(CALL_ROW_COLUMNS) };
 /* Inserts or replaces the whole row. */
 int catalog_call_put(struct catalog *catalog, const struct catalog_call *call);
 /* Calls `found` if there is such a row. */

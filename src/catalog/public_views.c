@@ -260,9 +260,10 @@ static void calling_person(sqlite3_context *context, int count, sqlite3_value **
 int public_views_create(sqlite3 *database, struct query_viewer *viewer)
 {
 	const unsigned kind = query_viewer_kind(viewer);
-	static const char list[] =
-		"SELECT name, type = 'view', sql FROM main.sqlite_schema WHERE type IN ('table', 'view')"
-		" AND name NOT GLOB '" STATISTICS "*'";
+	/* The rules for calls apply to the view pi_call, and the tables behind it have none. */
+	static const char list[] = "SELECT name, type = 'view' AND name <> 'pi_call', sql FROM main.sqlite_schema "
+	                           "WHERE type IN ('table', 'view')"
+				   " AND name NOT GLOB '" STATISTICS "*'";
 	struct buffer sql = BUFFER_EMPTY;
 	sqlite3_stmt *rows = NULL;
 	int code = sqlite3_create_function(database, "calling_person", 0, SQLITE_UTF8 | SQLITE_INNOCUOUS, viewer,

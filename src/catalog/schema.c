@@ -50,6 +50,7 @@
 #include "catalog/schema13/unpublished.h"
 #include "catalog/schema13/registrars.h"
 #include "catalog/schema13/value_types.h"
+#include "catalog/schema14/call_values.h"
 
 #include <assert.h>
 
@@ -561,7 +562,10 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	SCHEMA_13_START_RULES
 	"CREATE INDEX pi_instance_error ON pi_instance (id) WHERE error IS NOT NULL;"
 	"CREATE INDEX kv_change_deletion ON kv_change (key) WHERE value IS NULL;"
-	"CREATE INDEX instance_label_long ON instance_label (instance, name, value) WHERE " SQL_LABEL_HAS_ROOM_FOR_HASH ";"
+	"CREATE INDEX instance_label_long ON instance_label (instance, name, value) WHERE " SQL_LABEL_HAS_ROOM_FOR_HASH ";",
+
+	/* 14. Nothing new that servers compare is written until the cluster uses state machine version 13. */
+	SCHEMA_14_CALL_VALUES
 };
 
 const char *schema_migration(int version)

@@ -29,6 +29,7 @@
 #define HISTORY_UP_TO(seq) " FROM pi_history WHERE instance = ?1 AND seq <= " seq " AND kind <> 'start'"
 #define IN_RANGE(table) " FROM " table " WHERE instance BETWEEN ?1 AND ?2"
 #define COUNT_IN_RANGE(table) "(SELECT count(*) FROM (SELECT 1" IN_RANGE(table) " LIMIT ?3))"
+#define CALL_ROW_UPDATE_COLUMNS(FIRST, NEXT) CALL_UPDATE_COLUMNS(FIRST, NEXT) CALL_SHARING_COLUMNS(NEXT, NEXT)
 #define CHANGE_ROW "(?, ?, ?, ?, ?, ?, ?)"
 #define TWICE(rows) rows ", " rows
 #define NEWEST_IDEMPOTENCY_KEY "(SELECT max(id) FROM idempotency_key)"
@@ -85,28 +86,29 @@ static const char *const texts[STATEMENT_COUNT] = {
 	RETENTION_STATEMENTS(CODE_STATEMENT_TEXT)
 	UNPUBLISHED_STATEMENTS(CODE_STATEMENT_TEXT)
 	VALUE_TYPES_STATEMENTS(CODE_STATEMENT_TEXT)
+	CALL_VALUE_STATEMENTS(CODE_STATEMENT_TEXT)
 	HELD_STATEMENTS(CODE_STATEMENT_TEXT)
 	NAMESPACE_STATEMENTS(CODE_STATEMENT_TEXT)
 	REMEMBERED_KEY_STATEMENTS(CODE_STATEMENT_TEXT)
 	[STATEMENT_QUEUE_JOIN] = "INSERT INTO queue_entry (instance, queue, position) VALUES (?1, ?2, ?3)",
 	[STATEMENT_QUEUE_LEAVE] = "DELETE FROM queue_entry WHERE instance = ?1",
 	[STATEMENT_QUEUE_FIRST] = "SELECT instance FROM queue_entry WHERE queue = ?1 ORDER BY position LIMIT 1",
-	[STATEMENT_RANGE_COUNT] = "SELECT " COUNT_IN_RANGE("request") ", " COUNT_IN_RANGE("pi_call") ", " COUNT_IN_RANGE("pi_history") ", "
-				  COUNT_IN_RANGE("signal") ", " COUNT_IN_RANGE("pi_checkpoint") ", "
+	[STATEMENT_RANGE_COUNT] = "SELECT " COUNT_IN_RANGE("request") ", " COUNT_IN_RANGE("pi_call_row") ", "
+				  COUNT_IN_RANGE("pi_history") ", " COUNT_IN_RANGE("signal") ", " COUNT_IN_RANGE("pi_checkpoint") ", "
 				  COUNT_IN_RANGE("stream") ", " COUNT_IN_RANGE("stream_chunk") ", "
 				  COUNT_IN_RANGE("stream_writer") ", " COUNT_IN_RANGE("file_owner") ", "
 				  COUNT_IN_RANGE("instance_parent") ", " COUNT_IN_RANGE("published") ", "
 				  COUNT_IN_RANGE("pi_usage") ", " COUNT_IN_RANGE("step_result") ", " COUNT_IN_RANGE("value_types"),
 	CODE_STATEMENTS(CODE_STATEMENT_TEXT)
-	[STATEMENT_RANGE_CALLS] = "DELETE" IN_RANGE("pi_call"),
+	[STATEMENT_RANGE_CALLS] = "DELETE" IN_RANGE("pi_call_row"),
 	[STATEMENT_RANGE_HISTORY] = "DELETE" IN_RANGE("pi_history"),
 	[STATEMENT_RANGE_SIGNALS] = "DELETE" IN_RANGE("signal"),
 	[STATEMENT_RANGE_CHECKPOINTS] = "DELETE" IN_RANGE("pi_checkpoint"),
 	[STATEMENT_RANGE_INSTANCES] = "DELETE FROM pi_instance WHERE id BETWEEN ?1 AND ?2",
 	/* A row keeps its place in the table. Without the WHERE, the parser would take ON for a part of a join. */
-	[STATEMENT_CALLS_PUT] = "INSERT OR FAIL" INTO_FROM_PENDING("pi_call", CALL_COLUMNS) " WHERE true"
-				ROW_UPSERT(CALL_UPDATE_COLUMNS),
-	[STATEMENT_CALL_USED] = "UPDATE pi_call SET attempt = ?3 WHERE instance = ?1 AND ref = ?2 AND attempt < ?3"
+	[STATEMENT_CALLS_PUT] = "INSERT OR FAIL" INTO_FROM_PENDING("pi_call_row", CALL_ROW_COLUMNS) " WHERE true"
+				ROW_UPSERT(CALL_ROW_UPDATE_COLUMNS),
+	[STATEMENT_CALL_USED] = "UPDATE pi_call_row SET attempt = ?3 WHERE instance = ?1 AND ref = ?2 AND attempt < ?3"
 				" AND state IN ('failed', 'cancelled')",
 	[STATEMENT_CALLS_BY_REF] = CALLS_SINCE_CHECKPOINT " ORDER BY ref",
 	[STATEMENT_CALLS_BY_STEP] = "SELECT * FROM (" CALLS_SINCE_CHECKPOINT ") WHERE step > 0 ORDER BY step, ref",
@@ -114,7 +116,7 @@ static const char *const texts[STATEMENT_COUNT] = {
 					" WHERE instance = ?1 AND step > 0 ORDER BY step, ref",
 	[STATEMENT_CALLS_ALL_BY_REF] = "SELECT " ROW_NAMES(CALL_COLUMNS) " FROM pi_call WHERE instance = ?1 ORDER BY ref",
 	[STATEMENT_CHECKPOINT_OMITS] = "SELECT 1 FROM pi_checkpoint WHERE instance = ?1 AND last_ref > json_array_length(open_refs)",
-	[STATEMENT_CALLS_DELETE] = "DELETE FROM pi_call WHERE instance = ?1 AND ref <= (SELECT max(ref) FROM"
+	[STATEMENT_CALLS_DELETE] = "DELETE FROM pi_call_row WHERE instance = ?1 AND ref <= (SELECT max(ref) FROM"
 				   " (SELECT ref FROM pi_call WHERE instance = ?1 ORDER BY ref LIMIT ?2))",
 	[STATEMENT_HISTORY_APPEND] = "INSERT OR FAIL" INTO_FROM_PENDING("pi_history", HISTORY_COLUMNS),
 	[STATEMENT_ENDED_BY_LIMITS] = "SELECT kind IN ('runaway', 'overflow') FROM pi_history WHERE instance = ?1"
@@ -131,7 +133,7 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_HISTORY_EXPIRED] = "SELECT max(seq), max(ref) FROM (SELECT seq, ref, time_ms" HISTORY_UP_TO(CHECKPOINT("seq"))
 				      " ORDER BY seq LIMIT ?3) WHERE time_ms < ?2",
 	[STATEMENT_HISTORY_TRIM] = "DELETE" HISTORY_UP_TO("?2"),
-	[STATEMENT_CALLS_TRIM] = "DELETE FROM pi_call WHERE instance = ?1 AND ref <= min(?2, " CHECKPOINT("last_ref") ")"
+	[STATEMENT_CALLS_TRIM] = "DELETE FROM pi_call_row WHERE instance = ?1 AND ref <= min(?2, " CHECKPOINT("last_ref") ")"
 				 " AND returned_ms < ?3 AND ref NOT IN " OPEN_AT_CHECKPOINT,
 	[STATEMENT_TIMER_INSERT] = "INSERT OR REPLACE INTO timer" ROW_INSERT(TIMER_COLUMNS),
 	[STATEMENT_TIMER_DELETE] = "DELETE FROM timer WHERE due_ms = ?1 AND instance = ?2 AND ref = ?3",
@@ -384,7 +386,12 @@ void catalog_note_version(struct catalog *catalog)
 static enum rows_needed rows_needed(enum statement_id id)
 {
 	switch (id) {
-	case STATEMENT_INSTANCE_READ: /* the callers of these four look for a pending row first */
+	case STATEMENT_INSTANCE_READ: /* the callers of these look for a pending row first */
+	case STATEMENT_VALUE_COMPARE:
+	case STATEMENT_VALUE_USE:
+	case STATEMENT_VALUE_RETURN:
+	case STATEMENT_VALUE_IS_ARGS:
+	case STATEMENT_VALUE_IS_RESULT:
 	case STATEMENT_INSTANCE_SAVE:
 	case STATEMENT_INSTANCE_UPDATE:
 	case STATEMENT_INSTANCE_BY_KEY:
@@ -403,6 +410,7 @@ static enum rows_needed rows_needed(enum statement_id id)
 	case STATEMENT_GROUP_OLDEST:
 	case STATEMENT_RANGE_COUNT:
 	case STATEMENT_RANGE_CALLS:
+	case STATEMENT_RANGE_VALUES:
 	case STATEMENT_RANGE_HISTORY:
 	case STATEMENT_RANGE_CHECKPOINTS:
 	case STATEMENT_RANGE_INSTANCES:

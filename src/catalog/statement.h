@@ -22,6 +22,7 @@
 #include "catalog/tables/remembered_keys.h"
 #include "catalog/tables/retention.h"
 #include "catalog/tables/unpublished.h"
+#include "catalog/tables/call_values.h"
 #include "catalog/tables/value_types.h"
 #include "catalog/tables/stored_files.h"
 #include "base/error.h"
@@ -70,6 +71,7 @@ enum statement_id {
 	RETENTION_STATEMENTS(CODE_STATEMENT_ID)
 	UNPUBLISHED_STATEMENTS(CODE_STATEMENT_ID)
 	VALUE_TYPES_STATEMENTS(CODE_STATEMENT_ID)
+	CALL_VALUE_STATEMENTS(CODE_STATEMENT_ID)
 	HELD_STATEMENTS(CODE_STATEMENT_ID)
 	NAMESPACE_STATEMENTS(CODE_STATEMENT_ID)
 	REMEMBERED_KEY_STATEMENTS(CODE_STATEMENT_ID)

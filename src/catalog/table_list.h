@@ -1,7 +1,7 @@
 /* Lists every table and view of the catalog, for the hash that servers compare (hash.c) and for `clusterctl sql`
  * (queries/tables.c). The test cluster/sql fails if one is missing.
  *
- *   HASHED(name, primary key, description, synonym...)   is a table that is equal on all servers.
+ *   HASHED(name, primary key, description, synonym...)   is equal on all servers. All but pi_call are tables.
  *   OTHER(name, description, synonym...)                 is a view, or a table in which each server has its own rows.
  *
  * The hash depends on the order of the HASHED rows, so that order changes only together with the schema version. A synonym
@@ -131,6 +131,8 @@
 	OTHER("network_task", "Tasks in cluster networks") \
 	OTHER("node_room", "What is reserved and free on each node") \
 	OTHER("job_program", "Program, arguments and number of workers of each job") \
+	OTHER("pi_call_row", "Internal: the rows of pi_call") \
+	OTHER("pi_call_value", "Internal: the large values of pi_call") \
 	OTHER("pi_event", "History of instances, with the values") \
 	OTHER("problem", "Current problems", "alert") \
 	OTHER("reused_call", "Calls that have reused a result") \

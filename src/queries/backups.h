@@ -44,8 +44,8 @@
 
 /* The remaining statements read the file of a backup. */
 #define BACKUP_TABLES \
-	"SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE 'sqlite_%'" \
-	" AND name NOT GLOB 'guard_*' ORDER BY name"
+	"SELECT name FROM sqlite_schema WHERE (type = 'table' OR name = 'pi_call') AND name NOT LIKE 'sqlite_%'" \
+	" AND name NOT GLOB 'guard_*' AND name NOT GLOB 'pi_call_*' ORDER BY name"
 #define BACKUP_MEMBERS \
 	"SELECT json_group_array(json_object('id', m.id, 'name', n.name, 'address', n.address, 'voter', json(m.voter)))" \
 	" FROM (SELECT json_extract(value, '$.id') AS id, CASE json_extract(value, '$.voter')" \

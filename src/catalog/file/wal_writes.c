@@ -325,6 +325,12 @@ const char *wal_writes_name(const struct wal_writes *writes)
 	return writes->name;
 }
 
+void wal_writes_release_memory(struct wal_writes *writes)
+{
+	if (writes->gathered.size == 0)
+		buffer_finish(&writes->gathered);
+}
+
 int wal_writes_failure(const struct wal_writes *writes)
 {
 	return writes->failure;

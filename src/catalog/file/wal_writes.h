@@ -19,6 +19,8 @@ void wal_writes_destroy(struct wal_writes *writes); /* its files are closed; NUL
 const char *wal_writes_name(const struct wal_writes *writes);
 /* SQLite's code of a write that failed when SQLite could not be told; 0: none did. */
 int wal_writes_failure(const struct wal_writes *writes);
+/* Frees the room for gathering, if nothing is gathered. */
+void wal_writes_release_memory(struct wal_writes *writes);
 
 /* Creates the VFS and opens a connection through it, with no automatic checkpoints. Close the connection first. */
 int wal_writes_open(const char *path, int flags, const char *base, struct wal_writes **ret_writes, sqlite3 **ret_database,

@@ -5,7 +5,9 @@
 
 int catalog_call_put(struct catalog *catalog, const struct catalog_call *call)
 {
-	return pending_add_row(catalog, PENDING_CALL, call->instance, call);
+	struct catalog_call row = *call;
+	int result = call_values_share(catalog, &row);
+	return result != 0 ? result : pending_add_row(catalog, PENDING_CALL, row.instance, &row);
 }
 
 int catalog_call_used(struct catalog *catalog, uint64_t instance, uint32_t ref, uint64_t attempt)

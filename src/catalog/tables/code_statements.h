@@ -65,7 +65,8 @@
 	  " AND kind = 'signal_returned' AND detail ->> 'signal' = ?2") \
 	X(STATEMENT_CALL_DETAIL, "SELECT detail FROM pi_history WHERE instance = ?1 AND ref = ?2 AND kind = 'call'" \
 	  " ORDER BY seq DESC LIMIT 1") \
-	X(STATEMENT_CALLS_SUPERSEDE, "UPDATE pi_call SET step = " SUPERSEDED_STEP " WHERE instance = ?1 AND ref IN " LISTED_REFS("?2")) \
+	X(STATEMENT_CALLS_SUPERSEDE, "UPDATE pi_call_row SET step = " SUPERSEDED_STEP \
+	  " WHERE instance = ?1 AND ref IN " LISTED_REFS("?2")) \
 	X(STATEMENT_HAS_FAILED_WORK, "SELECT 1 FROM pi_call WHERE instance = ?1 AND ref >= ?2 AND state = 'failed'" \
 	  " AND kind IN ('run', 'process', 'child')") \
 	X(STATEMENT_HAS_PROGRESS, "SELECT 1 FROM pi_call WHERE instance = ?1 AND (state = 'done' OR attempts > 0)" \

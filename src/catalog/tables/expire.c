@@ -105,6 +105,8 @@ int expire_small_instances(struct catalog *catalog, struct expiry which, int cou
 	for (size_t i = 0; i < range_count && result == 0; i++) {
 		for (size_t part = 0; part < PART_COUNT && result == 0; part++)
 			result = ranges[i].has[part] ? delete_range(catalog, parts[part], &ranges[i]) : 0;
+		if (result == 0) /* Servers differ in these rows, so they do not count. */
+			result = delete_range(catalog, STATEMENT_RANGE_VALUES, &ranges[i]);
 		if (result == 0)
 			result = catalog_instance_options_delete(catalog, ranges[i].first, ranges[i].last);
 		if (result == 0)

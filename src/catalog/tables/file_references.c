@@ -3,6 +3,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "catalog/schema14/call_values.h"
 #include "catalog/statement.h"
 #include "catalog/tables/partial_indexes.h"
 #include "catalog/tables/searched_rows.h"
@@ -23,7 +24,7 @@ static const char tables_sql[] =
 	" FROM sqlite_schema AS s"
 	" WHERE type = 'table' AND name NOT GLOB 'sqlite_*' AND name NOT IN ('kv_change', 'file', 'private_file', 'unit',"
 	" 'pi_history', 'session', 'allocation', 'definition_reference', 'stored_file', 'file_owner',"
-	" 'pi_usage', 'step_result', 'incomplete_task', 'remembered_key') ORDER BY name";
+	" 'pi_call_value', 'pi_usage', 'step_result', 'incomplete_task', 'remembered_key') ORDER BY name";
 enum { TABLE_NAME, TABLE_HAS_INSTANCE, TABLE_COLUMNS, TABLE_HAS_ROWID, TABLE_SCHEMA_VERSION, TABLE_APPLIED_INDEX };
 
 /* The hash in the source of a job is that of its program, which an active job keeps. */
@@ -32,16 +33,19 @@ enum { TABLE_NAME, TABLE_HAS_INSTANCE, TABLE_COLUMNS, TABLE_HAS_ROWID, TABLE_SCH
 
 /* After its rowid, the first columns of a searched row say whose it is. */
 enum { ROW_ID, ROW_INSTANCE, ROW_OWNER, ROW_INTERMEDIATE, ROW_REST };
+#define OF_CALL "instance, process, kind NOT IN ('signal', 'restart')"
 static const struct searched_table {
 	const char *name, *first_columns, *condition;
+	const char *columns, *shown_name; /* These are optional. */
 } special_tables[] = {
-	{"kv", "NULL, key, 0", ""},
-	{"pi_instance", "id, process, 0", ""},
-	{"pi_call", "instance, process, kind NOT IN ('signal', 'restart')", ""},
-	{"pi_checkpoint", "instance, NULL, 1", ""},
-	{"job", "instance, name, ref IS NOT NULL AND finished_ms IS NOT NULL", ""},
-	{"process", "NULL, name, 0", KEPT_DEFINITIONS},
-	{"instance_label", "instance, NULL, 0", "WHERE " SQL_LABEL_HAS_ROOM_FOR_HASH},
+	{.name = "kv", .first_columns = "NULL, key, 0", .condition = "", .columns = "value"},
+	{.name = "pi_instance", .first_columns = "id, process, 0", .condition = ""},
+	{.name = "pi_call", .first_columns = OF_CALL, .condition = ""}, /* in a backup of an earlier release */
+	{"pi_call_row", OF_CALL, "", "process, " CALL_ROW_ARGS ", " CALL_ROW_RESULT ", error", "pi_call"},
+	{.name = "pi_checkpoint", .first_columns = "instance, NULL, 1", .condition = ""},
+	{.name = "job", .first_columns = "instance, name, ref IS NOT NULL AND finished_ms IS NOT NULL", .condition = ""},
+	{.name = "process", .first_columns = "NULL, name, 0", .condition = KEPT_DEFINITIONS},
+	{.name = "instance_label", .first_columns = "instance, NULL, 0", .condition = "WHERE " SQL_LABEL_HAS_ROOM_FOR_HASH},
 };
 
 /* A job that awaits a retry keeps its program too, if its definition has a reference that says so. The jobs of early
@@ -224,12 +228,15 @@ static int take_table(const struct search *search, sqlite3_stmt *row)
 	of_table.found = &found;
 	const char *columns = (const char *)sqlite3_column_text(row, TABLE_COLUMNS);
 	struct searched_table table = {
-		of_table.table, column_number(row, TABLE_HAS_INSTANCE) != 0 ? "instance, NULL, 0" : "NULL, NULL, 0",
-		""};
+		.name = of_table.table,
+		.first_columns = column_number(row, TABLE_HAS_INSTANCE) != 0 ? "instance, NULL, 0" : "NULL, NULL, 0",
+		.condition = ""};
 	if (columns == nullptr)
 		return SQLITE_OK;
 	for (size_t i = 0; i < sizeof special_tables / sizeof *special_tables; i++)
 		table = strcmp(special_tables[i].name, table.name) == 0 ? special_tables[i] : table;
+	if (table.shown_name != nullptr)
+		of_table.table = table.shown_name;
 	if (search->has_retry_programs && strcmp(table.name, "process") == 0)
 		table.condition = definitions_with_retries_sql;
 	const struct table_state state = {sqlite3_db_filename(search->database, "main"), table.name,
@@ -239,7 +246,7 @@ static int take_table(const struct search *search, sqlite3_stmt *row)
 	bool is_tracked = column_number(row, TABLE_HAS_ROWID) != 0 && table.condition[0] == '\0';
 	bool skips = is_tracked && search->request->skips_searched_rows && searched_rows_select(&state, &selected);
 	char *sql = sqlite3_mprintf("SELECT %s, %s, %s FROM \"%w\" %s", is_tracked ? "rowid" : "0", table.first_columns,
-	                            strcmp(table.name, "kv") == 0 ? "value" : columns, table.name,
+	                            table.columns != nullptr ? table.columns : columns, table.name,
 	                            skips ? "WHERE rowid BETWEEN ?1 AND ?2" : table.condition);
 	int code = sql != NULL ? each_row_in(&of_table, sql, skips ? &selected : nullptr, take_row) : SQLITE_NOMEM;
 	if (code == SQLITE_OK && is_tracked)

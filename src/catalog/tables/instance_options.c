@@ -10,6 +10,9 @@
 
 int catalog_instance_replace(struct catalog *catalog, const struct catalog_instance *instance)
 {
+	int result = call_values_keep_args(catalog, instance->id);
+	if (result != 0)
+		return result;
 	return STATEMENT_RUN(catalog, STATEMENT_INSTANCE_REPLACE, sql_number(instance->id),
 	                     sql_number(instance->version), sql_text(instance->args), sql_optional(instance->due_ms));
 }

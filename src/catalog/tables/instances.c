@@ -54,6 +54,8 @@ int catalog_instance_update(struct catalog *catalog, const struct catalog_instan
 	int result = expiry_count(catalog, instance->id, instance->id, -1);
 	if (result == 0)
 		result = update_row(catalog, instance);
+	if (result == 0 && slice_is(instance->state, "completed"))
+		result = call_values_return(catalog, instance->id, instance->result);
 	return result != 0 || instance->finished_ms == 0 ? result : expiry_count(catalog, instance->id, instance->id, 1);
 }
 
@@ -147,6 +149,8 @@ static int delete_instance(struct catalog *catalog, uint64_t id, int *rows)
 	int result = 0;
 	for (size_t i = 0; i < sizeof parts / sizeof *parts && result == 0 && *rows > 0; i++)
 		result = delete_rows(catalog, parts[i], id, rows);
+	if (result == 0)
+		result = call_values_trim(catalog, id, UINT32_MAX);
 	if (result != 0)
 		return result;
 	if (*rows <= 0) /* there may be more of it, which goes next time: till then nobody is to go on with what is left */

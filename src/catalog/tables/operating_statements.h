@@ -12,7 +12,7 @@
 /* The listeners of an event that have no open wait for it. The instance that has waited most recently comes first. */
 #define IDLE_LISTENERS \
 	"SELECT instance FROM event_listener AS l INDEXED BY event_listener_event" \
-	" WHERE name = ?1 AND key = ?2 AND prefix = ?3 AND wait_seq > 0 AND NOT EXISTS (SELECT 1 FROM pi_call" \
+	" WHERE name = ?1 AND key = ?2 AND prefix = ?3 AND wait_seq > 0 AND NOT EXISTS (SELECT 1 FROM pi_call_row" \
 	" INDEXED BY pi_call_event WHERE process = ?1 AND args = ?2 AND instance = l.instance AND " SQL_IS_EVENT_WAIT ")" \
 	" ORDER BY wait_seq DESC, instance DESC"
 #define LAST_RUN "(SELECT max(seq) FROM program_run WHERE program = ?1)"
@@ -97,7 +97,7 @@
 	X(STATEMENT_DISPLACED_LAST, "SELECT seq, version, args, types FROM displaced_start WHERE instance = ?1" \
 	  " ORDER BY seq DESC LIMIT 1") \
 	X(STATEMENT_DISPLACED_DELETE, "DELETE FROM displaced_start WHERE instance = ?1 AND seq >= ?2") \
-	X(STATEMENT_EVENT_WAITS, "SELECT c.instance FROM (SELECT instance FROM pi_call INDEXED BY pi_call_event" \
+	X(STATEMENT_EVENT_WAITS, "SELECT c.instance FROM (SELECT instance FROM pi_call_row INDEXED BY pi_call_event" \
 	  " WHERE process = ?1 AND args = ?2 AND " SQL_IS_EVENT_WAIT ") AS c CROSS JOIN pi_instance AS i ON i.id = c.instance" \
 	  " WHERE substr(i.process, 1, instr(i.process, '~')) = ?3 ORDER BY c.instance LIMIT ?4") \
 	X(STATEMENT_LISTENER_PUT, "INSERT OR REPLACE INTO event_listener VALUES (?1, ?2, ?3, ?4, ?5)") \

@@ -42,6 +42,7 @@ struct column {
 #define TYPE_OF_text(type) COLUMN_TEXT
 #define TYPE_OF_name(type) COLUMN_NAME
 #define OF_INSTANCE(type, name, form) {TYPE_OF_##form(type), offsetof(struct catalog_instance, name)},
+#define OF_VALUE(type, name, form) {TYPE_OF_##form(type), offsetof(struct call_value, name)},
 #define OF_CALL(type, name, form) {TYPE_OF_##form(type), offsetof(struct catalog_call, name)},
 #define OF_EVENT(type, name, form) {TYPE_OF_##form(type), offsetof(struct pending_event, name)},
 #define OF_USAGE(type, name, form) {TYPE_OF_##form(type), offsetof(struct catalog_call_usage, name)},
@@ -57,7 +58,8 @@ static const struct layout {
 	size_t column_count;
 } layouts[PENDING_TABLE_COUNT] = {
 	[PENDING_INSTANCE] = LAYOUT("pi_instance", STATEMENT_INSTANCES_INSERT, struct catalog_instance, INSTANCE_COLUMNS, OF_INSTANCE),
-	[PENDING_CALL] = LAYOUT("pi_call", STATEMENT_CALLS_PUT, struct catalog_call, CALL_COLUMNS, OF_CALL),
+	[PENDING_VALUE] = LAYOUT("pi_call_value", STATEMENT_VALUES_INSERT, struct call_value, CALL_VALUE_COLUMNS, OF_VALUE),
+	[PENDING_CALL] = LAYOUT("pi_call_row", STATEMENT_CALLS_PUT, struct catalog_call, CALL_ROW_COLUMNS, OF_CALL),
 	[PENDING_HISTORY] = LAYOUT("pi_history", STATEMENT_HISTORY_APPEND, struct pending_event, HISTORY_COLUMNS, OF_EVENT),
 	[PENDING_USAGE] = LAYOUT("pi_usage", STATEMENT_USAGE_PUT, struct catalog_call_usage, CALL_USAGE_COLUMNS, OF_USAGE),
 };
@@ -154,7 +156,7 @@ static struct group *group_create(struct pending *pending, uint64_t id)
 static void *group_alloc(struct group *group, size_t size)
 {
 	size_t before = group->arena.used;
-	void *memory = arena_alloc(&group->arena, size);
+	void *memory = arena_alloc_dirty(&group->arena, size);
 	group->queue->bytes += group->arena.used - before;
 	return memory;
 }
@@ -184,6 +186,7 @@ static struct row *row_copy(struct group *group, const struct layout *layout, co
 			texts[count++] = column->offset;
 	}
 	struct row *row = group_alloc(group, size);
+	row->next = NULL;
 	char *fields = memcpy(row->fields, from, layout->size);
 	char *text = fields + layout->size;
 	for (size_t i = 0; i < count; i++)
@@ -324,6 +327,17 @@ const struct catalog_instance *pending_instance_by_key(struct pending *pending, 
 	if (key.data != NULL)
 		HASH_FIND(by_key, pending->keys, key.data, key.size, group);
 	return instance_of(group);
+}
+
+struct call_value *pending_value(struct pending *pending, uint64_t instance, uint64_t key)
+{
+	const struct group *group = group_find(pending, instance);
+	for (struct row *row = group != NULL ? group->rows[PENDING_VALUE].first : NULL; row != NULL; row = row->next) {
+		struct call_value *value = (struct call_value *)(void *)row->fields;
+		if (value->key == key)
+			return value;
+	}
+	return NULL;
 }
 
 bool pending_update_instance(struct pending *pending, const struct catalog_instance *change)

@@ -1,4 +1,4 @@
-/* Private to src/catalog. Rows of pi_instance, pi_call, pi_history and pi_usage that wait to be inserted in batches.
+/* Private to src/catalog. Rows of instances, their calls, values, history and usage that wait to be inserted in batches.
  *
  * Starting and ending a statement costs SQLite more than inserting a row, and so does inserting into the middle of a
  * table. Rows are therefore collected by instance, and written with one statement for each table when enough instances
@@ -10,6 +10,7 @@
 #define CLUSTERD_CATALOG_PENDING_H
 
 #include "catalog/catalog.h"
+#include "catalog/tables/call_values.h"
 
 #include <sqlite3.h>
 
@@ -17,7 +18,14 @@
 #define PENDING_ROWS "clusterd_pending_"
 #define INTO_FROM_PENDING(table, columns) " INTO " table " (" ROW_NAMES(columns) ") SELECT * FROM " PENDING_ROWS table
 
-enum pending_table { PENDING_INSTANCE, PENDING_CALL, PENDING_HISTORY, PENDING_USAGE, PENDING_TABLE_COUNT };
+enum pending_table {
+	PENDING_INSTANCE,
+	PENDING_VALUE,
+	PENDING_CALL,
+	PENDING_HISTORY,
+	PENDING_USAGE,
+	PENDING_TABLE_COUNT
+};
 
 /* clang-format off */
 #define HISTORY_COLUMNS(FIRST, NEXT) \
@@ -32,12 +40,14 @@ void pending_destroy(struct pending *pending);
 /* Frees the memory that was kept for further rows. */
 void pending_trim(struct pending *pending);
 
-/* Copies `row`, which is a struct catalog_instance, catalog_call, pending_event or catalog_call_usage. Outside of a
- * transaction it is written immediately. */
+/* Copies `row`, which is a struct catalog_instance, call_value, catalog_call, pending_event or catalog_call_usage.
+ * Outside of a transaction it is written immediately. */
 int pending_add_row(struct catalog *catalog, enum pending_table table, uint64_t instance, const void *row);
 /* Returns NULL unless the instance's row is pending. The row is valid until the next write. */
 const struct catalog_instance *pending_instance(struct pending *pending, uint64_t id);
 const struct catalog_instance *pending_instance_by_key(struct pending *pending, struct slice key);
+/* Returns NULL unless that value is pending. The caller may change the row until the next write. */
+struct call_value *pending_value(struct pending *pending, uint64_t instance, uint64_t key);
 /* Does what catalog_instance_update does. Returns false unless the instance's row is pending. */
 bool pending_update_instance(struct pending *pending, const struct catalog_instance *change);
 /* Any failure is remembered in the handle, because the callers that added the rows were told that they are written. */

@@ -88,6 +88,8 @@ static int expire_batch(struct catalog *catalog, uint64_t instance, msec before,
 	*rows -= deleted > 0 ? deleted : 1;
 	result = run(catalog, STATEMENT_CALLS_TRIM, instance, last[1], (uint64_t)before);
 	if (result == 0)
+		result = call_values_trim(catalog, instance, last[1]);
+	if (result == 0)
 		result = run(catalog, STATEMENT_STEP_RESULTS_TRIM, instance, last[1], 0);
 	if (result == 0)
 		result = run(catalog, STATEMENT_REQUESTS_TRIM, instance, last[0], (uint64_t)before);

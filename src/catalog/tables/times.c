@@ -45,9 +45,9 @@ static const char *const updates[] = {
 	" AND (ref <> " NUMBER(DEADLINE_TIMER) " OR instance IN (SELECT instance FROM instance_deadline WHERE " LATE_DEADLINE "))",
 	"UPDATE instance_deadline SET" DEADLINE(due_ms) " WHERE " LATE_DEADLINE,
 	"UPDATE pi_instance SET" DEADLINE(due_ms) " WHERE " RECENT " AND started_ms > ?1 AND due_ms > ?1 AND NOT " GIVEN_START,
-	"UPDATE pi_call SET" DEADLINE(due_ms) " WHERE " OF_RECENT " AND due_ms > ?1 AND NOT " EARLIER_WAIT
-	" AND NOT " GIVEN(pi_call),
-	"UPDATE pi_call SET" EVENT(called_ms) "," EVENT(started_ms) "," EVENT(returned_ms)
+	"UPDATE pi_call_row SET" DEADLINE(due_ms) " WHERE " OF_RECENT " AND due_ms > ?1 AND NOT " EARLIER_WAIT
+	" AND NOT " GIVEN(pi_call_row),
+	"UPDATE pi_call_row SET" EVENT(called_ms) "," EVENT(started_ms) "," EVENT(returned_ms)
 	" WHERE " OF_RECENT " AND (called_ms > ?1 OR started_ms > ?1 OR returned_ms > ?1)",
 	"UPDATE step_result SET" EVENT(computed_ms) " WHERE " OF_RECENT " AND computed_ms > ?1",
 	"UPDATE rerun SET" EVENT(time_ms),

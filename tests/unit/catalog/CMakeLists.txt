@@ -5,6 +5,7 @@ target_link_libraries(faulty_vfs PUBLIC clusterd_flags clusterd_base PkgConfig::
 clusterd_unit_test(catalog catalog_fixture)
 clusterd_unit_test(instances catalog_fixture)
 clusterd_unit_test(pending catalog_fixture)
+clusterd_unit_test(call_values catalog_fixture)
 clusterd_unit_test(instance_query catalog_fixture clusterd_queries)
 clusterd_unit_test(catalog_definitions catalog_fixture)
 clusterd_unit_test(catalog_recent catalog_fixture)

@@ -262,8 +262,8 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO image VALUES ('i', '{}', '{}', 1)",
 		"UPDATE pi_instance SET key = ''",
 		"UPDATE pi_instance SET args = NULL, result = ''",
-		"INSERT INTO pi_call VALUES (1, 1, 'p', 'ready', NULL, NULL, NULL, 0, NULL, 1, NULL, 'process', 1, 0, "
-		"0, NULL, NULL, 0, 0, 0, NULL)",
+		"INSERT INTO pi_call_row VALUES (1, 1, 'p', 'ready', NULL, NULL, NULL, 0, NULL, 1, NULL, 'process', 1, 0, "
+		"0, NULL, NULL, 0, 0, 0, NULL, NULL, NULL, NULL)",
 		"INSERT INTO rate_window VALUES ('p', 1, 1)",
 		"INSERT INTO pi_checkpoint VALUES (1, 1, 1, '[]', 1, NULL, x'00')",
 		"INSERT INTO idempotency_key VALUES (1, 'k', 'f', 1, 0, 0, NULL)",
@@ -387,7 +387,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 	/* A table that is added needs a line above. */
 	const char *tables = "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'guard_*'"
 	                     " AND name NOT IN ('call_queue', 'call_lane', 'call_entry', 'call_indexing',"
-	                     " 'call_share', 'task_request')"; /* each server's own */
+	                     " 'call_share', 'task_request', 'pi_call_value')"; /* each server's own */
 	assert_int_equal(outside_number(fixture, tables), 101);
 }
 

@@ -35,7 +35,8 @@ static void small_row_is_found_without_its_neighbours(void **state)
 		{"signal", "n, 'a', 'b', 1, v", "instance = 20"},
 		{"stream_chunk", "n, 1, 1, 1, 1, 1, v", "instance = 20"},
 		{"value_types", "n, 'a', 1, v", "instance = 20"},
-		{"pi_call (instance, ref, process, state, result, attempts, called_ms, kind, version, attempt, step)",
+		{"pi_call_row (instance, ref, process, state, result, attempts, called_ms, kind, version, attempt, "
+	         "step)",
 	         "n, 1, 'P', 'done', v, 1, 1, 'process', 1, 1, 1", "instance = 20"},
 	};
 	sqlite3 *database = ((struct fixture *)*state)->catalog->database;

@@ -113,8 +113,10 @@ static void put_call(struct run *run)
 	row.attempt = (uint64_t)pick(run, 3) << 40;
 	must(run->fixture, catalog_call_put(run->fixture->catalog, &row));
 	reference(run,
-	          "INSERT OR REPLACE INTO pi_call VALUES (%d, %u, coalesce(%Q, ''), 'failed', %Q, %Q, %Q, %u, %Q, %lld,"
-	          " nullif(%lld, 0), coalesce(%Q, ''), %u, %lld, %u, nullif(%lld, 0), nullif(%lld, 0), %u, 0, 0, NULL)",
+	          "INSERT OR REPLACE INTO pi_call_row VALUES (%d, %u, coalesce(%Q, ''), 'failed', %Q, %Q, %Q, %u, %Q, "
+	          "%lld,"
+	          " nullif(%lld, 0), coalesce(%Q, ''), %u, %lld, %u, nullif(%lld, 0), nullif(%lld, 0), %u, 0, 0, NULL,"
+	          " NULL, NULL, NULL)",
 	          (int)row.instance, row.ref, row.process.data, row.args.data, row.result.data, row.error.data,
 	          row.attempts, row.node.data, (long long)row.called_ms, (long long)row.returned_ms, row.kind.data,
 	          row.version, (long long)row.attempt, row.step, (long long)row.started_ms, (long long)row.due_ms,
@@ -161,7 +163,7 @@ static void use_tables(struct run *run)
 		break;
 	case 1:
 		must(run->fixture, catalog_call_used(catalog, id, 1, 7));
-		reference(run, "UPDATE pi_call SET attempt = 7 WHERE instance = %d AND ref = 1 AND attempt < 7",
+		reference(run, "UPDATE pi_call_row SET attempt = 7 WHERE instance = %d AND ref = 1 AND attempt < 7",
 		          (int)id);
 		break;
 	case 2:
@@ -194,7 +196,7 @@ static void open_reference(struct run *run)
 	assert_int_equal(sqlite3_open(":memory:", &run->reference), SQLITE_OK);
 	buffer_reserve(&run->texts, 1U << 20); /* so that it never moves */
 	char *schema = outside_text(run->fixture, "SELECT group_concat(sql, ';') FROM sqlite_schema"
-	                                          " WHERE type = 'table' AND name GLOB 'pi_*'");
+	                                          " WHERE type IN ('table', 'view') AND name GLOB 'pi_*'");
 	reference(run, "%s", schema);
 	mem_free(schema);
 }

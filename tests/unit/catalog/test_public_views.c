@@ -72,7 +72,8 @@ static void plant(const char *table, const char *unused)
 	sqlite3_bind_text(columns, 1, table, -1, SQLITE_STATIC);
 	buffer_format(&sql, "DELETE FROM %s; INSERT INTO %s VALUES (", table, table);
 	for (const char *comma = ""; sqlite3_step(columns) == SQLITE_ROW; comma = ", ") {
-		bool is_open = is_public(table, (const char *)sqlite3_column_text(columns, 0));
+		const char *shown = strcmp(table, "pi_call_row") == 0 ? "pi_call" : table;
+		bool is_open = is_public(shown, (const char *)sqlite3_column_text(columns, 0));
 		bool is_blob = sqlite3_column_int(columns, 1) != 0;
 		buffer_format(&sql, "%s%s", comma, is_open ? "1" : is_blob ? "x'" MARKER_AS_BLOB "'" : MARKER);
 	}
@@ -93,7 +94,7 @@ static int setup(void **state)
 	execute("PRAGMA ignore_check_constraints = ON; BEGIN; ALTER TABLE node ADD COLUMN new_column TEXT;"
 	        "CREATE TABLE new_table (id INTEGER, name TEXT); CREATE VIEW new_view AS SELECT * FROM kv");
 	for_each("SELECT name, NULL FROM sqlite_schema WHERE type = 'table'", plant);
-	execute("COMMIT");
+	execute("UPDATE pi_call_row SET args_key = 1, result_key = NULL; COMMIT");
 	return query_reader_open_for(fixture->path, &(struct query_viewer){.is_public = true}, &reader, &error);
 }
 
@@ -154,7 +155,7 @@ static void check_shown(const char *table, const char *column)
 static void exactly_the_documented_columns_are_public(void **state)
 {
 	(void)state;
-	for_each(COLUMNS_OF("'table'"), check_shown);
+	for_each(COLUMNS_OF("'table'") " OR s.name = 'pi_call'", check_shown);
 	for_each(COLUMNS_OF("'table', 'view'"), check_hidden);
 	query_reader_set_viewer(reader, &(struct query_viewer){.is_public = true, .person = "somebody else"});
 	for_each(COLUMNS_OF("'table', 'view'"), check_hidden);

@@ -100,10 +100,11 @@ static void an_archive_is_kept_while_a_definition_that_can_run_is_bound_to_it(vo
 	sqlite3 *database; /* A workflow function is bound to nothing, and calls the version that is then the newest. */
 	assert_int_equal(sqlite3_open(fixture->path, &database), SQLITE_OK);
 	assert_int_equal(
-		sqlite3_exec(database,
-	                     "INSERT INTO pi_call (instance, ref, process, version, state, kind, attempts, called_ms,"
-	                     " attempt, step) VALUES (1, 1, 'P', 2, 'ready', 'process', 0, 1, 0, 0)",
-	                     NULL, NULL, NULL),
+		sqlite3_exec(
+			database,
+			"INSERT INTO pi_call_row (instance, ref, process, version, state, kind, attempts, called_ms,"
+			" attempt, step) VALUES (1, 1, 'P', 2, 'ready', 'process', 0, 1, 0, 0)",
+			NULL, NULL, NULL),
 		SQLITE_OK);
 	sqlite3_close(database);
 	assert_kept(fixture, "--3456");
