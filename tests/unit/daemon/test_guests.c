@@ -33,6 +33,7 @@ static struct {
 	struct allocations *allocations;
 	struct guests *guests;
 	struct buffer printed; /* by the guest */
+	bool has_started; /* The task can print before the daemon learns this. */
 	bool ended;
 	int code;
 } fixture;
@@ -41,7 +42,8 @@ static struct {
 
 static void note_report(void *context, const Clusterd__Wire__TaskReport *report, struct slice output)
 {
-	(void)context, (void)report, (void)output;
+	(void)context, (void)output;
+	fixture.has_started |= report->state == TASK_RUNNING;
 }
 
 static int fetch(void *context, struct slice hash, struct buffer *ret_content, struct error *error)
@@ -120,7 +122,7 @@ static bool task_is_ready(void)
 	uint64_t offset;
 	bool ended;
 	int code = allocations_read_output(fixture.allocations, 1, false, 0, 10, &out, &offset, &ended, NULL);
-	bool ready = code == 0 && out.size > 0;
+	bool ready = code == 0 && out.size > 0 && fixture.has_started;
 	buffer_finish(&out);
 	return ready;
 }
