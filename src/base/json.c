@@ -1,6 +1,7 @@
 #include "base/json.h"
 
 #include "base/json_keys.h"
+#include "base/json_outline.h"
 #include "base/scan.h"
 #include "base/utf8.h"
 
@@ -8,18 +9,28 @@
 
 #define ENVELOPE_DEPTH 2
 
-/* One pass without recursion: what is open is a stack. */
+#define STEP static inline __attribute__((always_inline)) const char *
+
+struct container {
+	const char *start;
+	char closer;
+	bool may_repeat; /* Two of its keys have the same bit in `key_bits`, so they must be compared. */
+	uint64_t key_bits;
+	size_t first_key;
+	size_t first_extent;
+};
+
+/* One pass without recursion: what is open is a stack. Each STEP takes its place in the text and returns the next one, so that
+ * the place stays in a register. It returns NULL after an error, and then `at` and `code` are set. */
 struct checker {
 	const char *start;
 	const char *at;
 	const char *end;
+	int code;
 	struct error *error;
 	bool is_envelope;
-	size_t depth;
-	struct {
-		bool object;
-		size_t first_key;
-	} open[JSON_DEPTH + ENVELOPE_DEPTH];
+	struct json_outline *outline; /* may be NULL */
+	struct container open[1 + JSON_DEPTH + ENVELOPE_DEPTH]; /* The first one stands for the whole text. */
 	struct json_keys keys;
 };
 
@@ -40,30 +51,30 @@ static int fail_due(const struct checker *checker, const char *due)
 	return error_set(checker->error, ERR_INVALID, "byte %zu: expected %s, found byte 0x%02x", offset, due, byte);
 }
 
-static bool is_space(char character)
+static __attribute__((cold)) const char *fail_at(struct checker *checker, const char *at, const char *due)
 {
-	return character <= ' ' && (character == ' ' || character == '\n' || character == '\r' || character == '\t');
+	checker->at = at;
+	checker->code = fail_due(checker, due);
+	return NULL;
 }
 
-static inline void skip_space(struct checker *checker)
+/* Moves past white space, and returns the character there, or NUL at the end. */
+static inline __attribute__((always_inline)) char next_character(const char **at, const char *end)
 {
-	while (checker->at < checker->end && is_space(*checker->at))
-		checker->at++;
-}
-
-static bool is_at(const struct checker *checker, char character)
-{
-	return checker->at < checker->end && *checker->at == character;
+	if (__builtin_expect(*at < end && **at > ' ', true))
+		return **at;
+	*at = json_skip_space(*at, end);
+	return *at < end ? **at : '\0';
 }
 
 /* Moves over characters that need no look: printable ASCII other than quote and backslash. */
 static inline const char *skip_plain(const char *at, const char *end)
 {
-	for (; end - at >= SCAN_WIDTH; at += SCAN_WIDTH) {
+	for (; __builtin_expect(end - at >= SCAN_WIDTH, true); at += SCAN_WIDTH) {
 		scan_bytes bytes = scan_load(at); /* They are signed, so all that is not ASCII is below a space. */
 		uint64_t found = scan_mask((bytes < ' ') | (bytes == '"') | (bytes == '\\'));
-		if (found != 0)
-			return at + __builtin_ctzll(found);
+		if (__builtin_expect(found != 0, true))
+			return at + (unsigned)__builtin_ctzll(found);
 	}
 	while (at < end && (unsigned char)*at >= 0x20 && (unsigned char)*at < 0x80 && *at != '"' && *at != '\\')
 		at++;
@@ -153,166 +164,173 @@ static int check_string(struct checker *checker)
 	}
 }
 
-/* At a quote. Moves past a string that needs no closer look. */
-static inline bool skip_plain_string(struct checker *checker)
+/* At a quote. Sets `ret_is_plain` if the string needed no closer look, and so has no escapes. */
+STEP read_string(struct checker *checker, const char *at, bool *ret_is_plain)
 {
-	const char *stop = skip_plain(checker->at + 1, checker->end);
-	if (stop == checker->end || *stop != '"')
-		return false;
-	checker->at = stop + 1;
-	return true;
+	const char *stop = skip_plain(at + 1, checker->end);
+	*ret_is_plain = stop < checker->end && *stop == '"';
+	if (__builtin_expect(*ret_is_plain, true))
+		return stop + 1;
+	checker->at = at;
+	checker->code = check_string(checker);
+	return checker->code == 0 ? checker->at : NULL;
 }
 
-static bool skip_digits(struct checker *checker)
+STEP read_digits(struct checker *checker, const char *at)
 {
-	const char *start = checker->at;
-	while (checker->at < checker->end && *checker->at >= '0' && *checker->at <= '9')
-		checker->at++;
-	return checker->at > start;
+	const char *start = at;
+	while (at < checker->end && *at >= '0' && *at <= '9')
+		at++;
+	return at > start ? at : fail_at(checker, at, "a digit");
 }
 
-static int check_number(struct checker *checker)
+STEP read_number(struct checker *checker, const char *at)
 {
-	if (is_at(checker, '-'))
-		checker->at++;
-	if (is_at(checker, '0'))
-		checker->at++;
-	else if (!skip_digits(checker))
-		return fail_due(checker, "a digit");
-	if (is_at(checker, '.')) {
-		checker->at++;
-		if (!skip_digits(checker))
-			return fail_due(checker, "a digit");
+	const char *end = checker->end;
+	at += *at == '-';
+	at = at < end && *at == '0' ? at + 1 : read_digits(checker, at);
+	if (at != NULL && at < end && *at == '.')
+		at = read_digits(checker, at + 1);
+	if (at != NULL && at < end && (*at | 0x20) == 'e')
+		at = read_digits(checker, at + 1 + (at + 1 < end && (at[1] == '+' || at[1] == '-')));
+	return at;
+}
+
+STEP read_word(struct checker *checker, const char *at, struct slice word)
+{
+	if ((size_t)(checker->end - at) < word.size || memcmp(at, word.data, word.size) != 0)
+		return fail_at(checker, at, "a value");
+	return at + word.size;
+}
+
+static inline __attribute__((always_inline)) void note_extent(struct checker *checker, const struct container *around,
+                                                              size_t index, const char *start, const char *end)
+{
+	if (__builtin_expect(around > &checker->open[JSON_OUTLINE_DEPTH], true))
+		return;
+	if (end - start >= JSON_OUTLINE_SIZE && checker->outline != NULL)
+		json_outline_add(checker->outline, index, (struct slice){start, (size_t)(end - start)});
+}
+
+/* At `first`, which is no bracket or brace. */
+STEP read_leaf(struct checker *checker, const struct container *around, const char *at, char first)
+{
+	if (first == '"') {
+		const char *after = read_string(checker, at, &(bool){false});
+		if (after != NULL)
+			note_extent(checker, around, SIZE_MAX, at, after);
+		return after;
 	}
-	if (is_at(checker, 'e') || is_at(checker, 'E')) {
-		checker->at++;
-		if (is_at(checker, '+') || is_at(checker, '-'))
-			checker->at++;
-		if (!skip_digits(checker))
-			return fail_due(checker, "a digit");
-	}
-	return 0;
-}
-
-static int check_word(struct checker *checker, struct slice word)
-{
-	if ((size_t)(checker->end - checker->at) < word.size || memcmp(checker->at, word.data, word.size) != 0)
-		return fail_due(checker, "a value");
-	checker->at += word.size;
-	return 0;
-}
-
-static int check_leaf(struct checker *checker)
-{
-	if (checker->at == checker->end)
-		return fail_due(checker, "a value");
-	switch (*checker->at) {
-	case '"':
-		return skip_plain_string(checker) ? 0 : check_string(checker);
-	case 't':
-		return check_word(checker, SLICE("true"));
-	case 'f':
-		return check_word(checker, SLICE("false"));
-	case 'n':
-		return check_word(checker, SLICE("null"));
-	default:
-		if (*checker->at != '-' && (*checker->at < '0' || *checker->at > '9'))
-			return fail_due(checker, "a value");
-		return check_number(checker);
-	}
+	if (first == '-' || (first >= '0' && first <= '9'))
+		return read_number(checker, at);
+	if (first == 't')
+		return read_word(checker, at, SLICE("true"));
+	if (first == 'f')
+		return read_word(checker, at, SLICE("false"));
+	return read_word(checker, at, SLICE("null"));
 }
 
 /* A key and its colon. */
-static inline int check_key(struct checker *checker)
+STEP read_key(struct checker *checker, struct container *object, const char *at)
 {
-	skip_space(checker);
-	if (!is_at(checker, '"'))
-		return fail_due(checker, "a key in double quotes");
-	const char *start = checker->at;
-	bool is_plain = skip_plain_string(checker);
-	int result = is_plain ? 0 : check_string(checker);
-	if (result < 0)
-		return result;
-	struct slice raw = {start + 1, (size_t)(checker->at - start) - 2};
+	bool is_plain;
+	if (next_character(&at, checker->end) != '"')
+		return fail_at(checker, at, "a key in double quotes");
+	const char *start = at;
+	if ((at = read_string(checker, at, &is_plain)) == NULL)
+		return NULL;
+	struct slice raw = {start + 1, (size_t)(at - start) - 2};
+	uint64_t bit = UINT64_C(1) << (raw.size + (size_t)start[1] + 8 * (size_t)at[-2]) % 64;
+	if (!is_plain || (object->key_bits & bit) != 0)
+		object->may_repeat = true;
+	object->key_bits |= bit;
 	if (is_plain)
 		json_keys_add_plain(&checker->keys, raw, (uint32_t)offset_of(checker, start));
 	else
 		json_keys_add(&checker->keys, raw, (uint32_t)offset_of(checker, start));
-	skip_space(checker);
-	if (!is_at(checker, ':'))
-		return fail_due(checker, "a colon");
-	checker->at++;
-	return 0;
+	return next_character(&at, checker->end) == ':' ? at + 1 : fail_at(checker, at, "a colon");
 }
 
-enum { VALUE_DONE, VALUE_DUE };
-
-/* At a bracket or brace. */
-static int enter(struct checker *checker)
+static const char *fail_deep(struct checker *checker, const char *at)
 {
-	bool object = *checker->at == '{';
-	if (checker->depth >= JSON_DEPTH && (!checker->is_envelope || checker->depth == JSON_DEPTH + ENVELOPE_DEPTH))
-		return error_set(checker->error, ERR_LIMIT, "byte %zu: nested deeper than the limit of %d",
-		                 offset_of(checker, checker->at), JSON_DEPTH);
-	checker->at++;
-	skip_space(checker);
-	if (is_at(checker, object ? '}' : ']')) {
-		checker->at++;
-		return VALUE_DONE;
-	}
-	checker->open[checker->depth].object = object;
-	checker->open[checker->depth].first_key = checker->keys.count;
-	checker->depth++;
-	int result = object ? check_key(checker) : 0;
-	return result < 0 ? result : VALUE_DUE;
+	checker->at = at;
+	checker->code = error_set(checker->error, ERR_LIMIT, "byte %zu: nested deeper than the limit of %d",
+	                          offset_of(checker, at), JSON_DEPTH);
+	return NULL;
 }
 
-static int leave(struct checker *checker)
+static const char *fail_repeated(struct checker *checker, const char *at, uint32_t offset)
 {
-	checker->at++;
-	checker->depth--;
-	uint32_t offset;
-	if (!checker->open[checker->depth].object ||
-	    !json_keys_close(&checker->keys, checker->open[checker->depth].first_key, &offset) || checker->is_envelope)
-		return 0;
 	const char *key = checker->start + offset;
 	struct slice whole = {key, (size_t)(json_skip_value(key, checker->end) - key)};
 	struct slice shown = utf8_cut(whole, 80);
-	return error_set(checker->error, ERR_INVALID, "byte %u: duplicate key %.*s%s in an object", offset,
-	                 SLICE_ARGS(shown), shown.size < whole.size ? "…" : "");
+	checker->at = at;
+	checker->code = error_set(checker->error, ERR_INVALID, "byte %u: duplicate key %.*s%s in an object", offset,
+	                          SLICE_ARGS(shown), shown.size < whole.size ? "…" : "");
+	return NULL;
 }
 
-static int begin_value(struct checker *checker)
+/* Behind the bracket or brace that closes the container. */
+STEP leave(struct checker *checker, const struct container *container, const char *at)
 {
-	skip_space(checker);
-	if (is_at(checker, '{') || is_at(checker, '['))
-		return enter(checker);
-	int result = check_leaf(checker);
-	return result < 0 ? result : VALUE_DONE;
+	uint32_t offset;
+	if (container->may_repeat && json_keys_close(&checker->keys, container->first_key, &offset) && !checker->is_envelope)
+		return fail_repeated(checker, at, offset);
+	checker->keys.count = container->first_key;
+	note_extent(checker, container - 1, container->first_extent, container->start, at);
+	return at;
 }
 
-/* After a value: closes what ends here, up to a comma or the end of the text. */
-static int end_value(struct checker *checker)
+/* Whether the value that comes next in `around` is one that the outline's owner leaves to another check. */
+static bool is_left_unchecked(const struct checker *checker, const struct container *around)
 {
-	while (checker->depth > 0) {
-		bool object = checker->open[checker->depth - 1].object;
-		skip_space(checker);
-		if (is_at(checker, ',')) {
-			checker->at++;
-			int result = object ? check_key(checker) : 0;
-			return result < 0 ? result : VALUE_DUE;
+	if (around->closer != '}' || checker->outline->unchecked == NULL)
+		return false;
+	const struct json_key *key = &checker->keys.keys[checker->keys.count - 1];
+	return slice_is((struct slice){key->data, key->size}, checker->outline->unchecked);
+}
+
+/* Reads a leaf or an empty container, with the beginnings of all containers that open before it. */
+STEP begin_value(struct checker *checker, struct container **top, const char *at)
+{
+	for (;;) {
+		char first = next_character(&at, checker->end);
+		if (*top == &checker->open[JSON_OUTLINE_DEPTH] && checker->outline != NULL && is_left_unchecked(checker, *top)) {
+			const char *after = json_skip_unchecked(at, checker->end);
+			if (after != NULL) {
+				note_extent(checker, *top, SIZE_MAX, at, after);
+				return after;
+			}
 		}
-		if (!is_at(checker, object ? '}' : ']'))
-			return fail_due(checker, object ? "a comma or }" : "a comma or ]");
-		int result = leave(checker);
-		if (result < 0)
-			return result;
+		if ((first | ('{' - '[')) != '{')
+			return read_leaf(checker, *top, at, first);
+		if (*top >= &checker->open[JSON_DEPTH] && (!checker->is_envelope || *top == &checker->open[JSON_DEPTH + ENVELOPE_DEPTH]))
+			return fail_deep(checker, at);
+		const char *start = at++;
+		char closer = (char)(first + ('}' - '{'));
+		if (next_character(&at, checker->end) == closer)
+			return at + 1;
+		*++*top = (struct container){start, closer, false, 0, checker->keys.count,
+		                             checker->outline != NULL ? checker->outline->count : 0};
+		if (first == '{' && (at = read_key(checker, *top, at)) == NULL)
+			return NULL;
 	}
-	skip_space(checker);
-	return checker->at == checker->end ? VALUE_DONE : fail_due(checker, "the end of the text");
 }
 
-static int check(struct slice text, bool is_envelope, size_t *ret_offset, struct error *error)
+/* After a value: closes what ends here, up to the next value. At the end of the text, nothing is open any more. */
+STEP end_value(struct checker *checker, struct container **top, const char *at)
+{
+	for (; at != NULL && *top != checker->open; at = leave(checker, (*top)--, at + 1)) {
+		char next = next_character(&at, checker->end);
+		if (next == ',')
+			return (*top)->closer == '}' ? read_key(checker, *top, at + 1) : at + 1;
+		if (next != (*top)->closer)
+			return fail_at(checker, at, (*top)->closer == '}' ? "a comma or }" : "a comma or ]");
+	}
+	return at;
+}
+
+static int check(struct slice text, bool is_envelope, struct json_outline *outline, size_t *ret_offset, struct error *error)
 {
 	*ret_offset = 0;
 	if (text.size >= UINT32_MAX)
@@ -321,35 +339,42 @@ static int check(struct slice text, bool is_envelope, size_t *ret_offset, struct
 	if (text.size == 0)
 		text = SLICE("");
 	struct checker checker;
-	checker.start = checker.at = text.data;
+	struct container *top = checker.open;
+	const char *at = checker.start = text.data;
 	checker.end = text.data + text.size;
+	checker.code = 0;
 	checker.error = error;
 	checker.is_envelope = is_envelope;
-	checker.depth = 0;
+	checker.outline = outline;
 	json_keys_init(&checker.keys);
-	int result;
-	do {
-		result = begin_value(&checker);
-		if (result == VALUE_DONE)
-			result = end_value(&checker);
-	} while (result == VALUE_DUE);
+	do
+		at = end_value(&checker, &top, begin_value(&checker, &top, at));
+	while (at != NULL && top != checker.open);
+	if (at != NULL && (checker.at = json_skip_space(at, checker.end)) != checker.end)
+		checker.code = fail_due(&checker, "the end of the text");
 	json_keys_finish(&checker.keys);
 	*ret_offset = offset_of(&checker, checker.at);
-	return result;
+	return checker.code;
 }
 
 int json_check(struct slice text, struct error *error)
 {
 	size_t offset;
-	return check(text, false, &offset, error);
+	return check(text, false, NULL, &offset, error);
 }
 
 int json_check_until(struct slice text, size_t *ret_offset, struct error *error)
 {
-	return check(text, false, ret_offset, error);
+	return check(text, false, NULL, ret_offset, error);
 }
 
 int json_check_envelope(struct slice text, size_t *ret_offset)
 {
-	return check(text, true, ret_offset, NULL);
+	return check(text, true, NULL, ret_offset, NULL);
+}
+
+int json_check_outlining(struct slice text, struct json_outline *outline, struct error *error)
+{
+	size_t offset;
+	return check(text, false, outline, &offset, error);
 }

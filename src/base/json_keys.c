@@ -61,7 +61,7 @@ void json_keys_add(struct json_keys *keys, struct slice raw, uint32_t offset)
 	json_keys_add_plain(keys, plain, offset);
 }
 
-static __attribute__((noinline)) void make_room(struct json_keys *keys)
+void json_keys_make_room(struct json_keys *keys)
 {
 	if (keys->keys == keys->first) {
 		keys->capacity *= 2;
@@ -69,13 +69,6 @@ static __attribute__((noinline)) void make_room(struct json_keys *keys)
 		memcpy(keys->keys, keys->first, sizeof keys->first);
 	}
 	mem_grow(keys->keys, keys->capacity, keys->count + 1);
-}
-
-void json_keys_add_plain(struct json_keys *keys, struct slice plain, uint32_t offset)
-{
-	if (keys->count == keys->capacity)
-		make_room(keys);
-	keys->keys[keys->count++] = (struct json_key){plain.data, (uint32_t)plain.size, offset, 0};
 }
 
 static bool is_equal(const struct json_key *left, const struct json_key *right)

@@ -33,8 +33,14 @@ void json_keys_init(struct json_keys *keys);
 void json_keys_finish(struct json_keys *keys);
 /* `raw` is the key as it stands between its quotes, and outlives `keys`. */
 void json_keys_add(struct json_keys *keys, struct slice raw, uint32_t offset);
-/* The same for a key that has no escapes. */
-void json_keys_add_plain(struct json_keys *keys, struct slice plain, uint32_t offset);
+void json_keys_make_room(struct json_keys *keys);
+/* The same as json_keys_add, for a key that has no escapes. */
+static inline void json_keys_add_plain(struct json_keys *keys, struct slice plain, uint32_t offset)
+{
+	if (keys->count == keys->capacity)
+		json_keys_make_room(keys);
+	keys->keys[keys->count++] = (struct json_key){plain.data, (uint32_t)plain.size, offset, 0};
+}
 /* Ends the object whose keys are those from index `first` on, and takes them away. True when one of them is there
  * twice: ret_offset is then the second one's. */
 bool json_keys_close(struct json_keys *keys, size_t first, uint32_t *ret_offset);

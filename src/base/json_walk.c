@@ -1,6 +1,7 @@
 /* Walking, unquoting and quoting: all but json_quote take text that json_check accepted. */
 #include "base/json.h"
 
+#include "base/json_outline.h"
 #include "base/scan.h"
 #include "base/utf8.h"
 
@@ -15,13 +16,14 @@ const char *json_skip_space(const char *at, const char *end)
 	return at;
 }
 
-/* From a quote to behind the closing one. */
+/* From a quote to behind the closing one; NULL if there is none. */
 static const char *skip_string(const char *at, const char *end)
 {
 	const char *from = at + 1;
 	for (;;) {
 		const char *quote = memchr(from, '"', (size_t)(end - from));
-		assert(quote != NULL);
+		if (quote == NULL)
+			return NULL;
 		const char *back = quote;
 		while (back > from && back[-1] == '\\')
 			back--;
@@ -49,9 +51,8 @@ static const char *skip_container(const char *at, const char *end)
 {
 	char padded[BLOCK];
 	size_t depth = 0;
-	for (uint64_t carry = 0, in_string = 0;; at += BLOCK) {
+	for (uint64_t carry = 0, in_string = 0; at < end; at += BLOCK) {
 		const char *block = at;
-		assert(at < end);
 		if (end - at < BLOCK)
 			block = memcpy(memset(padded, ' ', BLOCK), at, (size_t)(end - at));
 		scan_bytes low = scan_load(block), high = scan_load(block + SCAN_WIDTH);
@@ -75,22 +76,27 @@ static const char *skip_container(const char *at, const char *end)
 				return at + index + 1;
 		}
 	}
+	return NULL;
+}
+
+const char *json_skip_unchecked(const char *at, const char *end)
+{
+	if (at == end)
+		return NULL;
+	return *at == '"' ? skip_string(at, end) : *at == '{' || *at == '[' ? skip_container(at, end) : NULL;
 }
 
 const char *json_skip_value(const char *at, const char *end)
 {
 	assert(at < end);
-	switch (*at) {
-	case '"':
-		return skip_string(at, end);
-	case '{':
-	case '[':
-		return skip_container(at, end);
-	default:
-		while (at < end && *at > ' ' && *at != ',' && *at != ']' && *at != '}' && *at != ':')
-			at++;
+	if (*at == '"' || *at == '{' || *at == '[') {
+		at = json_skip_unchecked(at, end);
+		assert(at != NULL);
 		return at;
 	}
+	while (at < end && *at > ' ' && *at != ',' && *at != ']' && *at != '}' && *at != ':')
+		at++;
+	return at;
 }
 
 struct slice json_trim(struct slice text)
@@ -136,6 +142,12 @@ void json_iterate(struct json_iterator *iterator, struct slice container)
 
 bool json_next(struct json_iterator *iterator, struct slice *ret_key, struct slice *ret_value)
 {
+	return json_next_outlined(iterator, NULL, ret_key, ret_value);
+}
+
+bool json_next_outlined(struct json_iterator *iterator, const struct json_outline *outline, struct slice *ret_key,
+                        struct slice *ret_value)
+{
 	const char *end = iterator->end;
 	const char *at = json_skip_space(iterator->at, end);
 	if (at < end && !iterator->first)
@@ -147,12 +159,15 @@ bool json_next(struct json_iterator *iterator, struct slice *ret_key, struct sli
 	if (iterator->object) {
 		const char *key = at;
 		at = skip_string(at, end);
+		assert(at != NULL);
 		if (ret_key != NULL)
 			*ret_key = (struct slice){key + 1, (size_t)(at - key) - 2};
 		at = json_skip_space(at, end) + 1; /* the colon */
 		at = json_skip_space(at, end);
 	}
-	iterator->at = json_skip_value(at, end);
+	iterator->at = outline != NULL ? json_outline_find(outline, at) : NULL;
+	if (iterator->at == NULL)
+		iterator->at = json_skip_value(at, end);
 	if (ret_value != NULL)
 		*ret_value = (struct slice){at, (size_t)(iterator->at - at)};
 	return true;
@@ -160,10 +175,15 @@ bool json_next(struct json_iterator *iterator, struct slice *ret_key, struct sli
 
 size_t json_count(struct slice container)
 {
+	return json_count_outlined(container, NULL);
+}
+
+size_t json_count_outlined(struct slice container, const struct json_outline *outline)
+{
 	struct json_iterator iterator;
 	size_t count = 0;
 	json_iterate(&iterator, container);
-	while (json_next(&iterator, NULL, NULL))
+	while (json_next_outlined(&iterator, outline, NULL, NULL))
 		count++;
 	return count;
 }

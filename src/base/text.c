@@ -4,16 +4,26 @@
 
 #include <assert.h>
 
+struct text *text_join(const struct slice *parts, size_t count)
+{
+	size_t size = 0;
+	for (size_t i = 0; i < count; i++)
+		size += parts[i].size;
+	assert(size < UINT32_MAX);
+	struct text *text = mem_alloc(sizeof *text + size + 1);
+	text->references = 1;
+	text->size = 0;
+	for (size_t i = 0; i < count; text->size += (uint32_t)parts[i++].size) {
+		if (parts[i].size != 0)
+			memcpy(text->data + text->size, parts[i].data, parts[i].size);
+	}
+	text->data[size] = '\0';
+	return text;
+}
+
 struct text *text_create(struct slice slice)
 {
-	assert(slice.size < UINT32_MAX);
-	struct text *text = mem_alloc(sizeof *text + slice.size + 1);
-	text->references = 1;
-	text->size = (uint32_t)slice.size;
-	if (slice.size != 0)
-		memcpy(text->data, slice.data, slice.size);
-	text->data[slice.size] = '\0';
-	return text;
+	return text_join(&slice, 1);
 }
 
 struct text *text_hold(struct text *text)

@@ -14,6 +14,7 @@ struct text {
 };
 
 struct text *text_create(struct slice slice);      /* one reference, the caller's */
+struct text *text_join(const struct slice *parts, size_t count); /* the same, of these parts */
 struct text *text_hold(struct text *text);         /* one more; returns it; NULL gives NULL */
 void text_release(struct text *text);              /* one less; NULL is fine */
 static inline struct slice text_slice(const struct text *text)

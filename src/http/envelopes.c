@@ -16,7 +16,7 @@ static bool open_envelope(struct exchange *exchange, const struct parameter *mem
 	*ret_value = exchange->body;
 	if (parameter_number(exchange, "envelope") == 0)
 		return true;
-	if (json_check(exchange->body, NULL) != 0) {
+	if (!exchange->is_json && json_check(exchange->body, NULL) != 0) {
 		reply_invalid(exchange, "the request body is not valid JSON");
 		return false;
 	}

@@ -35,6 +35,7 @@ static void exchange_free(struct exchange *exchange)
 	pool_claim_release(&exchange->claim);
 	native_finish(&exchange->native);
 	arena_finish(&exchange->arena);
+	json_outline_finish(&exchange->outline);
 	buffer_finish(&exchange->out);
 	mem_free(exchange->link_claims);
 	mem_free(exchange);

@@ -11,6 +11,7 @@
 #ifndef CLUSTERD_HTTP_INTERNAL_H
 #define CLUSTERD_HTTP_INTERNAL_H
 
+#include "base/json_outline.h"
 #include "base/json.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
@@ -72,7 +73,9 @@ struct exchange {
 	struct evhttp_request *request;     /* likewise */
 	const struct route *route;
 	struct parameter_value values[ROUTE_PARAMETERS_MAX];
-	struct slice body; /* valid as long as `request` */
+	struct slice body;           /* valid as long as `request` */
+	struct json_outline outline; /* of the body */
+	bool is_json;                /* The body has been checked. */
 	struct arena arena;
 	struct native native;
 	struct native *answered; /* during its `done` or `failed`, for a handler that has several */

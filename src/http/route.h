@@ -54,6 +54,7 @@ struct route {
 	uint32_t action; /* The field `action` of the request gets this value; see wire/actions.h. */
 	const struct parameter *parameters;
 	const char *body;       /* a shape or media type, if the handler reads the body itself */
+	const char *passed_on;  /* The cluster checks the members with this name; see `unchecked` in json_outline.h. */
 	const char *response;   /* a shape or media type; NULL: an empty object */
 	const char *other_body; /* optional: a second form of each */
 	const char *other_response;

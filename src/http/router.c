@@ -165,7 +165,7 @@ bool parameters_of_object(struct exchange *exchange, const struct parameter *par
 		return false;
 	}
 	json_iterate(&members, object);
-	while (json_next(&members, &name, &json)) {
+	while (json_next_outlined(&members, &exchange->outline, &name, &json)) {
 		int index = find_parameter(exchange, parameters, IN_BODY, name);
 		if (index < 0 || !set_member(exchange, &parameters[index], json, &values[index]))
 			return false;
@@ -231,7 +231,7 @@ void *parameter_array(struct exchange *exchange, const char *name, void *(*read)
                       size_t *ret_count)
 {
 	const struct parameter_value *array = parameter_find(exchange, name);
-	size_t count = array != NULL ? json_count(array->text) : 0;
+	size_t count = array != NULL ? json_count_outlined(array->text, &exchange->outline) : 0;
 	struct json_iterator iterator;
 	struct slice key;
 	struct slice element;
@@ -242,7 +242,7 @@ void *parameter_array(struct exchange *exchange, const char *name, void *(*read)
 		return NULL;
 	void **items = arena_alloc(&exchange->arena, count * sizeof *items);
 	json_iterate(&iterator, array->text);
-	while (exchange->request != NULL && json_next(&iterator, &key, &element))
+	while (exchange->request != NULL && json_next_outlined(&iterator, &exchange->outline, &key, &element))
 		items[(*ret_count)++] = read(exchange, element);
 	return items;
 }
@@ -318,10 +318,12 @@ static bool read_body(struct exchange *exchange)
 		reply_error(exchange, ERR_LIMIT, "a request without a token can have a body of at most 1 KiB");
 		return false;
 	}
-	if (size != 0 && json_check(exchange->body, &error) != 0) {
+	exchange->outline.unchecked = route->passed_on;
+	if (size != 0 && json_check_outlining(exchange->body, &exchange->outline, &error) != 0) {
 		reply_invalid(exchange, "the request body is not valid JSON: %s", error.text);
 		return false;
 	}
+	exchange->is_json = size != 0;
 	if (route->body != NULL)
 		return true;
 	return parameters_of_object(exchange, route->parameters, size != 0 ? json_trim(exchange->body) : SLICE("{}"),

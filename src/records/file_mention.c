@@ -61,7 +61,8 @@ static bool read_mention(const char *at, const char *end, struct file_mention *m
 
 bool file_mention_next(struct slice text, struct file_mention *mention)
 {
-	if (text.size <= FILE_HASH_DIGITS)
+	if (text.size <= FILE_HASH_DIGITS ||
+	    (mention->end == NULL && !scan_may_have_hash(text.data, text.data + text.size)))
 		return false;
 	const char *end = text.data + text.size, *last = end - FILE_HASH_DIGITS;
 	const char *at = mention->end != NULL ? mention->end : text.data;

@@ -21,6 +21,7 @@
 #define IN_FLIGHT 64
 #define ROUNDS_MAX 10000
 #define PROGRAMS 256 /* as in the source */
+#define DIGIT_AT 7   /* A large value may have any digit here. */
 #define STRING(text) ((char *)(uintptr_t)(text))
 
 static const char source[] = "process Step(x: Json) -> Json\n"
@@ -65,7 +66,7 @@ static struct slice member(struct slice object, const char *name)
 }
 
 /* The function has three runs, one after another, each of which ends within the answer. */
-static void run_function(struct slice input, struct slice output, struct buffer *answer)
+static void run_function(struct slice input, struct buffer *output, struct buffer *answer)
 {
 	struct slice entries = member(member(input, "activation"), "entries");
 	struct slice key;
@@ -76,9 +77,11 @@ static void run_function(struct slice input, struct slice output, struct buffer 
 	if (json_next(&items, &key, &entry) && member(entry, "ref").size != 0)
 		json_integer(member(entry, "ref"), 1, 3, &done);
 	buffer_format(answer, "{\"token\":\"t%lld\",\"commands\":[", done);
+	if (output->size > DIGIT_AT + 100) /* Equal outputs would be stored once. */
+		output->data[DIGIT_AT] = (char)('1' + done);
 	if (done < 3)
-		buffer_format(answer, "{\"op\":\"run\",\"ref\":%lld,\"name\":\"step\",\"output\":%.*s}]}", done + 1,
-		              SLICE_ARGS(output));
+		buffer_format(answer, "{\"op\":\"run\",\"ref\":%lld,\"name\":\"step\",\"output\":%s}]}", done + 1,
+		              buffer_string(output));
 	else
 		buffer_append_string(answer, "{\"op\":\"return\",\"value\":{\"done\":true}}]}");
 }
@@ -91,7 +94,7 @@ static void serve(struct client *client, const Clusterd__Wire__Assignment *call,
 	result.ref = call->ref;
 	result.attempt = call->attempt;
 	if (strcmp(call->process, "Function") == 0)
-		run_function(input, buffer_slice(&client->value), &answer);
+		run_function(input, &client->value, &answer);
 	else
 		buffer_append_string(&answer, "{\"done\":true}");
 	message_frame(&client->input, FRAME_RESULT, 0, &result.base, buffer_slice(&answer));

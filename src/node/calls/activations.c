@@ -17,13 +17,8 @@ static bool is_object(const struct text *json)
 struct text *activation_input_queuing_runs(const struct call *call)
 {
 	struct slice args = text_slice(call->args);
-	struct buffer text = BUFFER_EMPTY;
 	assert(args.size > 2 && memcmp(args.data + args.size - 2, "}}", 2) == 0);
-	buffer_append_slice(&text, (struct slice){args.data, args.size - 2});
-	buffer_append_string(&text, ",\"queue_runs\":true}}");
-	struct text *input = text_create(buffer_slice(&text));
-	buffer_finish(&text);
-	return input;
+	return text_join((const struct slice[]){{args.data, args.size - 2}, SLICE(",\"queue_runs\":true}}")}, 2);
 }
 
 void activation_add_answer(struct node *node, const struct call *call, struct call_id id, struct text *answer,

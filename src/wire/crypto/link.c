@@ -170,6 +170,8 @@ static bool read_link(struct slice text, size_t at, struct found *found)
 static bool next_link(struct slice text, size_t *at, struct found *found)
 {
 	const size_t digits = 2 * (LINK_HEAD_SIZE + PROOF_SIZE); /* a link has at least these */
+	if (*at == 0 && text.size > digits && !scan_may_have_hash(text.data, text.data + text.size))
+		return false;
 	while (*at + digits < text.size) {
 		const char *last = text.data + text.size - digits;
 		const char *start = scan_for_word(text.data + *at, last, LINK_PREFIX[0], LINK_PREFIX[1]);

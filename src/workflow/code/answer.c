@@ -387,8 +387,8 @@ static bool op_exists(uint64_t version, enum code_op op)
 	return op != CODE_OP_COUNT;
 }
 
-static int read_command(struct arena *arena, uint64_t version, struct slice json, struct code_command *ret_command,
-                        struct error *error)
+static int read_command(struct arena *arena, uint64_t version, struct slice json, const struct json_outline *outline,
+                        struct code_command *ret_command, struct error *error)
 {
 	const char *names[MEMBERS + 1];
 	struct slice values[MEMBERS] = {0};
@@ -413,7 +413,7 @@ static int read_command(struct arena *arena, uint64_t version, struct slice json
 		names[NAMES] = NULL;
 	if (version < FEATURE_ERROR_DETAILS)
 		names[DETAILS] = NULL;
-	int code = members_read(json, names, values, error);
+	int code = members_read_outlined(json, outline, names, values, error);
 	if (code != 0 || (code = member_text(arena, "op", values[OP], &op, error)) != 0)
 		return code;
 	while (command.op < CODE_OP_COUNT && !slice_is(op, code_op_names[command.op]))
@@ -433,7 +433,7 @@ static int read_command(struct arena *arena, uint64_t version, struct slice json
 
 int answer_read_command(struct arena *arena, struct slice json, struct code_command *ret_command, struct error *error)
 {
-	return read_command(arena, MACHINE_VERSION, json, ret_command, error);
+	return read_command(arena, MACHINE_VERSION, json, nullptr, ret_command, error);
 }
 
 static int check_place(const struct code_command *command, bool is_last, uint32_t *next_ref, struct error *error)
@@ -449,15 +449,15 @@ static int check_place(const struct code_command *command, bool is_last, uint32_
 	return 0;
 }
 
-static int read_commands(struct arena *arena, uint64_t version, struct slice json, uint32_t next_ref,
-                         struct code_answer *answer, struct error *error)
+static int read_commands(struct arena *arena, uint64_t version, struct slice json, const struct json_outline *outline,
+                         uint32_t next_ref, struct code_answer *answer, struct error *error)
 {
 	struct json_iterator items;
 	struct slice key;
 	struct slice item;
 	if (json.data == NULL || json_kind(json) != JSON_ARRAY)
 		return error_set(error, ERR_INVALID, "commands must be an array");
-	size_t count = json_count(json);
+	size_t count = json_count_outlined(json, outline);
 	if (count > ANSWER_COMMANDS_MAX)
 		return error_set(error, ERR_INVALID, "it has %zu commands; send at most %d, with \"more\": true", count,
 		                 ANSWER_COMMANDS_MAX);
@@ -465,9 +465,9 @@ static int read_commands(struct arena *arena, uint64_t version, struct slice jso
 		return error_set(error, ERR_INVALID, "an answer with \"more\": true needs a command");
 	answer->commands = arena_alloc(arena, (count + 1) * sizeof *answer->commands);
 	json_iterate(&items, json);
-	while (json_next(&items, &key, &item)) {
+	while (json_next_outlined(&items, outline, &key, &item)) {
 		struct code_command *command = &answer->commands[answer->count++];
-		if (read_command(arena, version, item, command, error) != 0 ||
+		if (read_command(arena, version, item, outline, command, error) != 0 ||
 		    check_place(command, answer->count == count && !answer->more, &next_ref, error) != 0)
 			return error_prefix(error, "command %u", answer->count);
 	}
@@ -500,15 +500,15 @@ static bool is_valid_token(struct slice token)
 	return valid;
 }
 
-int answer_read(struct arena *arena, uint64_t version, struct slice json, uint32_t next_ref,
-                struct code_answer *ret_answer, struct error *error)
+static int read_answer(struct arena *arena, uint64_t version, struct slice json, struct json_outline *outline,
+                       uint32_t next_ref, struct code_answer *ret_answer, struct error *error)
 {
 	enum { TOKEN, COMMANDS, MORE, BLOCKED, COUNT };
 	static const char *const names[] = {"token", "commands", "more", "blocked", NULL};
 	struct slice values[COUNT];
 	*ret_answer = (struct code_answer){.token = SLICE(""), .blocked = SLICE(""), .message = SLICE("")};
-	int code = json_check(json, error);
-	if (code != 0 || (code = members_read(json_trim(json), names, values, error)) != 0)
+	int code = json_check_outlining(json, outline, error);
+	if (code != 0 || (code = members_read_outlined(json_trim(json), outline, names, values, error)) != 0)
 		return code;
 	if (member_given(values[BLOCKED]))
 		return read_blocked(arena, values[BLOCKED], ret_answer, error);
@@ -518,5 +518,14 @@ int answer_read(struct arena *arena, uint64_t version, struct slice json, uint32
 	if (!is_valid_token(ret_answer->token))
 		return error_set(error, ERR_INVALID, "token must have at most %d letters, digits, - and _",
 		                 ANSWER_TOKEN_MAX);
-	return read_commands(arena, version, values[COMMANDS], next_ref, ret_answer, error);
+	return read_commands(arena, version, values[COMMANDS], outline, next_ref, ret_answer, error);
+}
+
+int answer_read(struct arena *arena, uint64_t version, struct slice json, uint32_t next_ref,
+                struct code_answer *ret_answer, struct error *error)
+{
+	struct json_outline outline = {};
+	int code = read_answer(arena, version, json, &outline, next_ref, ret_answer, error);
+	json_outline_finish(&outline);
+	return code;
 }

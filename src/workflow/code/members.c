@@ -7,6 +7,12 @@
 
 int members_read(struct slice object, const char *const *names, struct slice *values, struct error *error)
 {
+	return members_read_outlined(object, nullptr, names, values, error);
+}
+
+int members_read_outlined(struct slice object, const struct json_outline *outline, const char *const *names,
+                          struct slice *values, struct error *error)
+{
 	struct json_iterator members;
 	struct slice key;
 	struct slice value;
@@ -16,7 +22,7 @@ int members_read(struct slice object, const char *const *names, struct slice *va
 		return error_set(error, ERR_INVALID, "expected an object, found %.*s",
 		                 SLICE_ARGS(utf8_cut(object, 40)));
 	json_iterate(&members, object);
-	while (json_next(&members, &key, &value)) {
+	while (json_next_outlined(&members, outline, &key, &value)) {
 		size_t i = 0;
 		while (names[i] != NULL && (names[i][0] != key.data[0] || !slice_is(key, names[i])))
 			i++;

@@ -4,11 +4,13 @@
 
 #include "base/arena.h"
 #include "base/error.h"
-#include "base/json.h"
+#include "base/json_outline.h"
 
 /* Sets values[i] to the member names[i], or to a slice without data. `names` ends with NULL. Refuses other members, and
  * anything but an object. */
 int members_read(struct slice object, const char *const *names, struct slice *values, struct error *error);
+int members_read_outlined(struct slice object, const struct json_outline *outline, const char *const *names,
+                          struct slice *values, struct error *error);
 
 /* These three leave their output unchanged if the member is absent or null. */
 int member_text(struct arena *arena, const char *name, struct slice json, struct slice *ret_text, struct error *error);

@@ -1,6 +1,6 @@
 #include "workflow/definitions/definition.h"
 
-#include "base/json.h"
+#include "base/json_outline.h"
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "workflow/types/encoded_value.h"
@@ -44,14 +44,14 @@ static int check_readable(const struct definition *definition, struct slice unre
 }
 
 /* One value for each parameter, and then ENCODED_MARKER; data NULL: not given. */
-static int take_values(uint64_t version, const struct definition *definition, struct slice json, struct slice *values,
-                       struct error *error)
+static int take_values(uint64_t version, const struct definition *definition, struct slice json,
+                       const struct json_outline *outline, struct slice *values, struct error *error)
 {
 	struct json_iterator iterator = {.first = true};
 	struct slice key;
 	struct slice value;
 	json_iterate(&iterator, json);
-	while (json_next(&iterator, &key, &value)) {
+	while (json_next_outlined(&iterator, outline, &key, &value)) {
 		uint32_t index = find_param(definition, key);
 		if (index == definition->param_count && member_lists_unreadable(version, key, value)) {
 			if (check_readable(definition, value, error) != 0)
@@ -83,7 +83,7 @@ static int append_value(uint64_t version, const struct definition *definition, c
 		                            : error_set(error, ERR_TYPE, "argument `%.*s` " ENCODED_FOR_FLOW,
 		                                        SLICE_ARGS(param->name));
 	}
-	int result = type_accept_sent(version, param->type, value, TYPE_ARGUMENT, out, error);
+	int result = type_accept_checked(version, param->type, value, TYPE_ARGUMENT, out, error);
 	if (result < 0 && error != NULL)
 		error_prefix(error, "argument `%.*s`", SLICE_ARGS(param->name));
 	return result;
@@ -136,11 +136,11 @@ static int check_limit_by(uint64_t version, const struct definition *definition,
 	return limit_by_check(version, limit_by, args, error);
 }
 
-int definition_accept_sent_args(uint64_t version, const struct definition *definition, struct slice json,
-                                struct buffer *out, struct error *error)
+static int accept_args(uint64_t version, const struct definition *definition, struct slice json,
+                       struct json_outline *outline, struct buffer *out, struct error *error)
 {
 	size_t before = out->size;
-	int result = json_check(json, error);
+	int result = json_check_outlining(json, outline, error);
 	if (result < 0)
 		return result;
 	json = json_trim(json);
@@ -153,7 +153,7 @@ int definition_accept_sent_args(uint64_t version, const struct definition *defin
 		return 0;
 	}
 	struct slice *values = mem_array((size_t)definition->param_count + 1, sizeof *values);
-	result = take_values(version, definition, json, values, error);
+	result = take_values(version, definition, json, outline, values, error);
 	buffer_append_char(out, '{');
 	for (uint32_t i = 0; result == 0 && i < definition->param_count; i++) {
 		if (i > 0)
@@ -170,5 +170,14 @@ int definition_accept_sent_args(uint64_t version, const struct definition *defin
 	if (result < 0)
 		out->size = before;
 	mem_free(values);
+	return result;
+}
+
+int definition_accept_sent_args(uint64_t version, const struct definition *definition, struct slice json,
+                                struct buffer *out, struct error *error)
+{
+	struct json_outline outline = {};
+	int result = accept_args(version, definition, json, &outline, out, error);
+	json_outline_finish(&outline);
 	return result;
 }

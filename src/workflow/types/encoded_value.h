@@ -24,12 +24,22 @@ static inline bool encoded_is_base64(struct slice string)
 	return is_base64;
 }
 
+/* The first key of most objects shows that they are plain values, so their members need not be read. */
+static inline bool encoded_may_begin(struct slice object)
+{
+	const char *end = object.data + object.size, *quote = json_skip_space(object.data + 1, end);
+	if (*quote != '"')
+		return false;
+	struct slice key = {quote + 1, (size_t)(json_skip_value(quote, end) - quote) - 2};
+	return json_key_equal(key, SLICE("$encoded")) || json_key_equal(key, SLICE("files"));
+}
+
 /* `json` is valid. `version` is that of the state machine. An object of any other shape is a plain value. */
 static inline bool value_is_encoded(uint64_t version, struct slice json)
 {
 	struct slice content, other;
 	json = json_trim(json);
-	if (version < FEATURE_ENCODED_VALUES || json.size == 0 || json.data[0] != '{' ||
+	if (version < FEATURE_ENCODED_VALUES || json.size == 0 || json.data[0] != '{' || !encoded_may_begin(json) ||
 	    !json_member(json, SLICE("$encoded"), &content) ||
 	    json_count(json) != 1U + json_member(json, SLICE("files"), &other))
 		return false;

@@ -21,5 +21,8 @@ bool unreadable_list_has(struct slice list, struct slice name);
  * refused if it has one of these fields, even with a default. */
 int type_accept_sent(uint64_t version, const struct type *type, struct slice json, enum type_strictness strictness,
                      struct buffer *out, struct error *error);
+/* The same for a text that json_check has accepted. */
+int type_accept_checked(uint64_t version, const struct type *type, struct slice json, enum type_strictness strictness,
+                        struct buffer *out, struct error *error);
 
 #endif

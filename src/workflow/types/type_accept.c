@@ -282,7 +282,7 @@ static int accept_leaf(struct acceptance *acceptance, const struct type *type, c
 	                                           : true;
 	if (!matches)
 		return fail_kind(acceptance, type, place, "");
-	acceptance->at = json_skip_value(acceptance->at, acceptance->end);
+	acceptance->at = place->up == NULL ? acceptance->end : json_skip_value(acceptance->at, acceptance->end);
 	return 0;
 }
 
@@ -635,11 +635,16 @@ int type_accept(const struct type *type, struct slice json, enum type_strictness
 int type_accept_sent(uint64_t version, const struct type *type, struct slice json, enum type_strictness strictness,
                      struct buffer *out, struct error *error)
 {
+	int result = json_check(json, error);
+	return result != 0 ? result : type_accept_checked(version, type, json, strictness, out, error);
+}
+
+int type_accept_checked(uint64_t version, const struct type *type, struct slice json, enum type_strictness strictness,
+                        struct buffer *out, struct error *error)
+{
 	size_t start = out->size;
 	size_t filled;
-	int result = json_check(json, error);
-	if (result == 0)
-		result = accept_checked(version, type, json, strictness, 0, out, &filled, error);
+	int result = accept_checked(version, type, json, strictness, 0, out, &filled, error);
 	/* Defaults may have made it too deep. */
 	if (result == 0 && filled > 0) {
 		struct error why;

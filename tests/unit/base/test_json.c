@@ -6,6 +6,7 @@
 
 #include "base/json.h"
 #include "base/json_keys.h"
+#include "base/json_outline.h"
 #include "base/memory.h"
 #include "base/utf8.h"
 
@@ -470,6 +471,61 @@ static void an_envelope_may_be_deeper_and_repeat_keys(void **state)
 	assert_int_equal(end, 4);
 }
 
+/* Returns how many of the values within the container the outline has. */
+static size_t walk_both_ways(struct slice container, const struct json_outline *outline)
+{
+	struct json_iterator plain, outlined;
+	struct slice value, same;
+	size_t found = 0;
+	json_iterate(&plain, container);
+	for (outlined = plain; json_next(&plain, NULL, &value);) {
+		assert_true(json_next_outlined(&outlined, outline, NULL, &same));
+		assert_true(same.data == value.data && same.size == value.size);
+		found += json_outline_find(outline, value.data) != NULL;
+		found += json_kind(value) >= JSON_ARRAY ? walk_both_ways(value, outline) : 0;
+	}
+	return found;
+}
+
+static void an_outline_has_the_ends_of_large_values(void **state)
+{
+	struct json_outline outline = {0};
+	char *text = mem_format("{\"a\":[1,{\"b\":\"%200s\",\"c\":[[\"%200s\"]],\"d\":[]},\"]\"] ,\"e\":\"\\\"%200s\"}", "", "", "");
+	(void)state;
+	assert_int_equal(json_check_outlining(slice_of(text), &outline, NULL), 0);
+	assert_int_equal(walk_both_ways(slice_of(text), &outline), 5); /* a, its object, b, c and e */
+	json_outline_finish(&outline);
+	mem_free(text);
+}
+
+static void only_the_named_member_is_left_unchecked(void **state)
+{
+	static const struct {
+		const char *text;
+		int code;
+	} cases[] = {
+		{"{\"a\":[{\"output\":{\"b\":1,\"b\":\"}\" x},\"c\":1}]}", 0},
+		{"{\"a\":[{\"output\":\"\\u0000\"}]}", 0},
+		{"{\"a\":[{\"other\":[x]}]}", ERR_INVALID},
+		{"{\"output\":[x]}", ERR_INVALID},
+		{"{\"a\":[{\"b\":{\"output\":[x]}}]}", ERR_INVALID},
+		{"{\"a\":[{\"output\":x}]}", ERR_INVALID},
+		{"{\"a\":[{\"output\":[],}]}", ERR_INVALID},
+		{"{\"a\":[{\"output\":[[[[\"]]}]}", ERR_INVALID},
+		{"{\"a\":[{\"output\":\"", ERR_INVALID},
+		{"{\"a\":[{\"output\":", ERR_INVALID},
+	};
+	(void)state;
+	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+		struct json_outline outline = {.unchecked = "output"};
+		size_t size = strlen(cases[i].text);
+		char *copy = mem_copy(cases[i].text, size);
+		assert_int_equal(json_check_outlining((struct slice){copy, size}, &outline, NULL), cases[i].code);
+		json_outline_finish(&outline);
+		mem_free(copy);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -483,6 +539,8 @@ int main(void)
 		cmocka_unit_test(depth_is_limited),
 		cmocka_unit_test(duplicate_keys_are_refused),
 		cmocka_unit_test(an_envelope_may_be_deeper_and_repeat_keys),
+		cmocka_unit_test(an_outline_has_the_ends_of_large_values),
+		cmocka_unit_test(only_the_named_member_is_left_unchecked),
 		cmocka_unit_test(duplicates_are_found_among_many_keys),
 		cmocka_unit_test(long_key_is_cut_in_the_message),
 		cmocka_unit_test(colliding_keys_do_not_take_quadratic_time),

@@ -93,6 +93,22 @@ static void every_spelling_of_a_mention_is_found_at_every_place(void **state)
 	buffer_finish(&text);
 }
 
+static void a_hash_is_noticed_at_every_place(void **state)
+{
+	(void)state;
+	for (size_t before = 0; before < 150; before++) {
+		for (size_t after = 0; after < 150; after++) {
+			size_t size = before + strlen(HASH) + after;
+			char *text = memset(mem_alloc(size), before % 2 == 0 ? 'g' : '\xE1', size);
+			memcpy(text + before, after % 2 == 0 ? HASH : "\\u0041F" HASH, size - before - after);
+			assert_true(scan_may_have_hash(text, text + size));
+			text[before + 16] = '/';
+			assert_false(scan_may_have_hash(text, text + size));
+			mem_free(text);
+		}
+	}
+}
+
 static void a_mask_has_one_bit_for_each_byte(void **state)
 {
 	(void)state;
@@ -104,6 +120,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_container_is_skipped_up_to_its_end),
 		cmocka_unit_test(every_spelling_of_a_mention_is_found_at_every_place),
+		cmocka_unit_test(a_hash_is_noticed_at_every_place),
 		cmocka_unit_test(a_mask_has_one_bit_for_each_byte),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

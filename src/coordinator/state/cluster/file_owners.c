@@ -35,7 +35,7 @@ typedef int hash_visitor(void *context, struct slice hash);
 
 bool files_may_occur(struct slice text)
 {
-	if (text.size <= HASH_DIGITS)
+	if (text.size <= HASH_DIGITS || !scan_may_have_hash(text.data, text.data + text.size))
 		return false;
 	const char *end = text.data + text.size;
 	for (const char *at = text.data; (at = scan_for_word(at, end, 's', 'h')) < end; at++) {

@@ -39,14 +39,11 @@ static struct text *activation_input(const struct machine *machine, const struct
 		json_write_uint(&json, "version", machine->version);
 	if (state->is.retried != 0)
 		json_write_uint(&json, "retried", state->is.retried);
-	if (state->inbox_whole) {
+	if (state->inbox_whole)
 		json_begin_array(&json, "entries");
-		buffer_append_slice(&text, buffer_slice(&state->inbox));
-		json_end_array(&json);
-	}
-	json_end_object(&json);
-	json_end_object(&json);
-	struct text *input = text_create(buffer_slice(&text));
+	const struct slice parts[] = {buffer_slice(&text), state->inbox_whole ? buffer_slice(&state->inbox) : SLICE(""),
+	                              state->inbox_whole ? SLICE("]}}") : SLICE("}}")};
+	struct text *input = text_join(parts, sizeof parts / sizeof *parts);
 	buffer_finish(&text);
 	return input;
 }

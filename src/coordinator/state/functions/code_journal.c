@@ -150,9 +150,6 @@ static int record_result(struct machine *machine, struct call *call, struct text
                          bool is_kept, struct slice types)
 {
 	close_call(machine, call, CALL_DONE, take_result);
-	int code = files_give(machine, call->owner->id, call->owner->workflow->name, text_slice(call->result));
-	if (code != 0)
-		return code;
 	struct json_writer detail = begin_detail(machine);
 	json_write_uint(&detail, "step", call->step);
 	if (metadata.size != 0)
@@ -160,23 +157,32 @@ static int record_result(struct machine *machine, struct call *call, struct text
 	return record_value(machine, call->owner->code, "return", call, &detail, is_kept, types);
 }
 
+static int give_and_record(struct machine *machine, struct call *call, struct text *take_result, struct slice metadata,
+                           struct slice types)
+{
+	int code = files_give(machine, call->owner->id, call->owner->workflow->name, text_slice(take_result));
+	int recorded = record_result(machine, call, take_result, metadata, false, types);
+	return code != 0 ? code : recorded;
+}
+
 /* A step sends the types of its result as its only metadata. */
 int code_call_returned(struct machine *machine, struct call *call, struct text *take_result, struct slice metadata)
 {
 	struct slice types = machine->version >= FEATURE_VALUE_TYPES ? value_types_in(metadata) : SLICE("");
-	return record_result(machine, call, take_result, types.size != 0 ? SLICE("") : metadata, false, types);
+	return give_and_record(machine, call, take_result, types.size != 0 ? SLICE("") : metadata, types);
 }
 
 int journal_pass_on(struct machine *machine, struct call *call, struct text *take_value, struct value_place from)
 {
 	struct buffer types = BUFFER_EMPTY;
 	int code = catalog_types_read(machine->catalog, from, &types);
-	int recorded = record_result(machine, call, take_value, SLICE(""), false, buffer_slice(&types));
+	int recorded = give_and_record(machine, call, take_value, SLICE(""), buffer_slice(&types));
 	buffer_finish(&types);
 	return code != 0 ? code : recorded;
 }
 
-/* Only the worker with the token of this answer uses the inbox. Any other worker reads the journal, which has the output. */
+/* Only the worker with the token of this answer uses the inbox. Any other worker reads the journal, which has the output.
+ * files_take_results has already given the workflow all Files of the answer. */
 int journal_output(struct machine *machine, struct call *run, const struct code_command *command)
 {
 	return record_result(machine, run, text_create(command->value), SLICE(""), command->kept, command->types);
