@@ -101,6 +101,17 @@ static bool is_dots(const char *name)
 	return strcmp(name, ".") == 0 || strcmp(name, "..") == 0;
 }
 
+/* The kernel locks the trash while it removes a name, and the loop needs that lock to throw anything away. Freeing a
+ * directory's block can wait for the disk, so an open descriptor delays that until the lock has been released. */
+static bool remove_if_empty(const struct workdirs *workdirs, const char *name)
+{
+	int handle = openat(workdirs->trash, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+	bool is_removed = unlinkat(workdirs->trash, name, AT_REMOVEDIR) == 0;
+	if (handle >= 0)
+		close(handle);
+	return is_removed;
+}
+
 /* Empties and removes one entry of the trash; takes from `budget`, and returns early when it is used up. False:
  * something in it cannot be removed. */
 static bool remove_outer(struct workdirs *workdirs, const char *name, int *budget)
@@ -108,7 +119,7 @@ static bool remove_outer(struct workdirs *workdirs, const char *name, int *budge
 	struct dirent *entry;
 	bool removable = true;
 	--*budget;
-	if (unlinkat(workdirs->trash, name, AT_REMOVEDIR) == 0 || unlinkat(workdirs->trash, name, 0) == 0)
+	if (remove_if_empty(workdirs, name) || unlinkat(workdirs->trash, name, 0) == 0)
 		return true;
 	int handle = open_to_empty(workdirs->trash, name);
 	DIR *directory = handle >= 0 ? fdopendir(handle) : NULL;
@@ -124,7 +135,7 @@ static bool remove_outer(struct workdirs *workdirs, const char *name, int *budge
 		removable = remove_inner(workdirs, dirfd(directory), entry->d_name) && removable;
 	}
 	closedir(directory);
-	return removable && (*budget <= 0 || unlinkat(workdirs->trash, name, AT_REMOVEDIR) == 0);
+	return removable && (*budget <= 0 || remove_if_empty(workdirs, name));
 }
 
 /* True: there is more to do. */

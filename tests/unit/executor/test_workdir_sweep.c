@@ -10,6 +10,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -28,12 +29,32 @@ static struct loop_timer *look;
 static msec deadline;
 static int removed_here; /* on the loop's thread */
 
+/* The thread has removed this many directories of the trash without a descriptor, and so freed them under its lock. */
+static atomic_int freed_under_lock;
+
+static bool is_open(const struct stat *file)
+{
+	constexpr int DESCRIPTORS = 256;
+	char path[32];
+	struct stat status;
+	for (int i = 0; i < DESCRIPTORS; i++) {
+		snprintf(path, sizeof path, "/proc/self/fd/%d", i);
+		if (stat(path, &status) == 0 && status.st_dev == file->st_dev && status.st_ino == file->st_ino)
+			return true;
+	}
+	return false;
+}
+
 /* In place of the system's. */
 int unlinkat(int directory, const char *name, int flags)
 {
+	struct stat status;
 	if (gettid() == getpid())
 		removed_here++;
-	return (int)syscall(SYS_unlinkat, directory, name, flags);
+	bool is_closed = flags == AT_REMOVEDIR && fstatat(directory, name, &status, 0) == 0 && !is_open(&status);
+	int result = (int)syscall(SYS_unlinkat, directory, name, flags);
+	freed_under_lock += result == 0 && is_closed;
+	return result;
 }
 
 static int names_in_trash(void)
@@ -100,6 +121,7 @@ static void what_is_left_is_not_removed_on_the_thread_of_the_loop(void **state)
 	}
 	assert_int_equal(names_in_trash(), 0);
 	assert_int_equal(removed_here, 0);
+	assert_int_equal(freed_under_lock, 0);
 	workdirs_destroy(workdirs);
 	loop_timer_destroy(look);
 	loop_destroy(loop);
