@@ -21,7 +21,7 @@ import pytest
 import sqlalchemy
 import sqlalchemy.orm
 from clusterd import records
-from clusterd.sending import pack
+from clusterd.sending import pack, unpack
 from clusterd.testing import Simulation
 from clusterd.writing import to_json
 from support import Journal, received
@@ -568,3 +568,13 @@ def test_a_bound_method_is_found_by_its_handle():
     order, price = worker.workflow("Buy")(shop.order), worker.task("Quote")(shop.price)
     test = Simulation(worker)
     assert (test.run(order, 2), test.run(price, 3), test.steps) == (4, 6, ["Quote"] * 2)
+
+
+def test_a_uuid_without_types_is_read_in_every_spelling_that_python_reads():
+    meant = uuid.UUID("29557132-1ae9-9a0a-90ab-b67bf570e361")
+    for text in str(meant), str(meant).upper(), meant.hex, meant.urn, f"{{{meant}}}":
+        got = unpack(text, None, uuid.UUID, "the id")
+        assert (type(got), got, got.is_safe) == (uuid.UUID, meant, meant.is_safe)
+    for text in meant.hex[1:], "g" * 32, "\ud800" * 32:
+        with pytest.raises(TypeError, match="the id must be UUID"):
+            unpack(text, None, uuid.UUID, "the id")

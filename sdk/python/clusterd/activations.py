@@ -229,12 +229,12 @@ class Workflows:
     def _new_runs(self, execution: Execution, commands: list[Command]) -> list[Operation[Any]]:
         """Returns the runs that have not begun and need no call, and stops those that the commands do not want."""
         runs = []
-        for op, ref, _, _ in commands:
-            key = execution.instance, ref
-            if op == "cancel":
+        for command in commands:
+            key = execution.instance, command.ref
+            if command.op == "cancel":
                 self._give_up(key)
-            elif op == "run" and ref in execution.open and not execution.ended:
-                operation = execution.open[ref]
+            elif command.op == "run" and command.ref in execution.open and not execution.ended:
+                operation = execution.open[command.ref]
                 if key in self.unclaimed:
                     if self.unclaimed[key].call.process == operation.name:
                         continue
@@ -266,9 +266,10 @@ class Workflows:
     def _answer(self, execution: Execution, commands: list[Command], call_id: str) -> bytes:
         texts: list[bytes] = []
         size = 0
-        for op, ref, _, text in commands:
+        for command in commands:
+            ref, text = command.ref, command.text
             key, result = (execution.instance, ref), None
-            if op == "run" and (attempt := self.unclaimed.get(key)):
+            if command.op == "run" and (attempt := self.unclaimed.get(key)):
                 call = attempt.call
                 result = None if call._chunks.count else attempt.result
                 text = self._with_progress(text, result)

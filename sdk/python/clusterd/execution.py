@@ -12,7 +12,9 @@ import decimal
 import functools
 import hashlib
 import weakref
-from typing import Any, Callable, Iterator, Mapping, NamedTuple, Sequence
+from typing import Any, Callable, Iterator, Mapping, Sequence
+
+import msgspec
 
 from . import asyncio_private, closing, decoding, failures, receiving
 from .asyncio_private import running_loop
@@ -43,7 +45,7 @@ TRACED = ("start", "send", "ask")
 WARNINGS = 100
 
 
-class Command(NamedTuple):
+class Command(msgspec.Struct):
     op: str
     ref: int
     seq: int  # The outcome during which it was issued.
@@ -529,7 +531,8 @@ class Execution:
         self.next_ref += 1
         self.settled = self.seq
         if op != "changed":
-            note_handling(self.loop, ref)
+            if operation.handles:
+                note_handling(self.loop, ref)
             self.open[ref] = operation
             if self.aftermath and operation.cleans_up:
                 self.aftermath.clean_ups.append((self.seq, ref))

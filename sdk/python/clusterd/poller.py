@@ -15,7 +15,6 @@ runs, so that the cluster holds back their clean-up.
 import asyncio
 import collections
 import contextvars
-import dataclasses
 import functools
 import math
 import os
@@ -67,19 +66,16 @@ def _mark_plain_calls(response: Any, text: bytes) -> None:
             assignment["is_plain"] = True
 
 
-class _Held:
+class _Held(msgspec.Struct):
+    step: tuple[int, int]  # Its instance and ref.
+    kind: str  # "activation", or the kind of its definition.
+    result: Result | None = None
     answer: tuple[Call, bytes] | None = None  # That of an activation, before any codec, for the middleware.
-    alone = False  # A batch with this result was refused, so it is now sent by itself.
-    replaced = False  # The result itself was refused, and was replaced by an error.
-
-    def __init__(self, step: tuple[int, int], kind: str) -> None:
-        self.step = step  # Its instance and ref.
-        self.kind = kind  # "activation", or the kind of its definition.
-        self.result: Result | None = None
+    alone: bool = False  # A batch with this result was refused, so it is now sent by itself.
+    replaced: bool = False  # The result itself was refused, and was replaced by an error.
 
 
-@dataclasses.dataclass(eq=False)
-class _Poll:
+class _Poll(msgspec.Struct, eq=False):
     node: Node
     batch: list[str]
     may_be_last: bool

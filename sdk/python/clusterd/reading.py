@@ -16,7 +16,7 @@ import zoneinfo
 from typing import Any, Callable, Iterable, Iterator, Mapping, Sequence
 
 from . import converters, limits, records, unions, values
-from .reading_records import Node, RecordReader, find_subclass, name_matches, require_no_sibling, wrong
+from .reading_records import Node, RecordReader, decode, find_subclass, name_matches, require_no_sibling, wrong
 from .records import ATOMS
 from .shapes import shape_of
 from .values import AGAIN, ENCODINGS, NONE, OWN, Refusal
@@ -90,11 +90,6 @@ class Reader(RecordReader):
         sent = values.short_name(node.get("class") or "") or node.get("is") or found
         return wrong(data, hint, str(sent or "").partition(":")[0])
 
-    def types_of_items(self, data: Sequence[Any], node: Node) -> Iterable[Type]:
-        if len(node.get("items", data)) != len(data):
-            raise Refusal(" has other items than its sender wrote")
-        return node.get("items") or itertools.repeat(node.get("each"))
-
     # Without an annotation
 
     def natural(self, data: Any, found: Type, with_classes: bool) -> Any:
@@ -103,7 +98,7 @@ class Reader(RecordReader):
             return data
         if isinstance(found, str):
             if found in ENCODINGS:
-                return _decode(data, found)
+                return decode(data, found)
             self.is_whole &= found != AGAIN
             return AGAIN_MARK if found == AGAIN else data
         if with_classes and found in self._members_named:
@@ -119,12 +114,12 @@ class Reader(RecordReader):
         if name == "key":
             return self.natural(json.loads(data), node["of"], with_classes)
         if name == "list" or name in values.COLLECTIONS:
-            items = self._items(data, node, lambda item, each, _: self.natural(item, each, with_classes))
+            items = self._items(data, node, self.natural, itertools.repeat(with_classes))
             has_objects = "set" in name and not with_classes and any(type(item) in (list, dict) for item in items)
             return items if name == "list" or has_objects else values.COLLECTIONS[name](items)
         if name not in ENCODINGS:
             return data
-        value = _decode(self.natural(data, node.get("of"), False), name)
+        value = decode(self.natural(data, node.get("of"), False), name)
         return value.replace(tzinfo=zoneinfo.ZoneInfo(node["zone"]), fold=node["fold"]) if "zone" in node else value
 
     def _instance(self, data: Any, found: Type, node: Node) -> Any:
@@ -151,11 +146,14 @@ class Reader(RecordReader):
             return collections.defaultdict(values.FACTORIES[node["factory"]], members)
         return (frozendict if "frozen" in node else values.DICTIONARIES[node.get("class", "dict")])(members)
 
-    def _items(self, data: Any, node: Node, read: Callable[[Any, Type, int], Any]) -> list[Any]:
+    def _items(self, data: Any, node: Node, read: Callable[[Any, Type, Any], Any], ways: Iterable[Any]) -> list[Any]:
+        """`read` gets each item, its type, and the next of `ways`."""
+        if len(node.get("items", data)) != len(data):
+            raise Refusal(" has other items than its sender wrote")
         items: list[Any] = []
         try:
-            for item, found in zip(data, self.types_of_items(data, node)):
-                items.append(read(item, found, len(items)))
+            for item, found, way in zip(data, node.get("items") or itertools.repeat(node.get("each")), ways):
+                items.append(read(item, found, way))
         except Refusal as refusal:
             raise refusal.within(f"[{len(items)}]")
         return items
@@ -262,7 +260,7 @@ class Reader(RecordReader):
                 return self.for_validation(data)
             self.has_converted = True
             if kind is datetime.timedelta or type(data) is str:
-                return _decode(data, values.ENCODINGS_OF[kind][0])
+                return decode(data, values.ENCODINGS_OF[kind][0])
         if name not in ENCODINGS or ENCODINGS[name][0] is not kind:
             raise self._wrong(data, found, hint)
         return self.natural(data, found, False)
@@ -294,9 +292,8 @@ class Reader(RecordReader):
         if found is None and not fixed and (first is Any or (type(first) is type and set(map(type, data)) <= {first})):
             items = list(data)
         else:
-            items = self._items(
-                data, node, lambda item, each, index: self.read(item, each, parts[index] if fixed else first, strict)
-            )
+            hints = parts if fixed else itertools.repeat(first)
+            items = self._items(data, node, lambda item, each, hint: self.read(item, each, hint, strict), hints)
         if kind in values.SEQUENCES:
             return values.COLLECTIONS[node["is"]](items) if kind is not list and node.get("is") == "tuple" else items
         try:
@@ -407,14 +404,6 @@ def _choices_in(hint: Any) -> Iterator[Any]:
 def _is_as_sent(data: Any, value: Any, node: Node) -> bool:
     """Whether it is the same kind of container or number."""
     return bool(type(value).__name__ == node.get("is", type(data).__name__))
-
-
-def _decode(data: Any, encoding: str) -> Any:
-    kind, read = ENCODINGS[encoding]
-    try:
-        return read(data)
-    except (ValueError, TypeError, ArithmeticError, AttributeError) as error:
-        raise Refusal(f"{wrong(data, kind).text}: {error}") from None
 
 
 class _Again:

@@ -10,7 +10,7 @@ from .comparison import records_with_data
 from .equality import is_same
 from .records import UNREADABLE
 from .shapes import DIGEST, MISSING, Shape, shape_of
-from .values import OWN, Refusal
+from .values import ENCODINGS, OWN, Refusal
 from .writing import Type
 
 type Node = Mapping[str, Any]
@@ -20,6 +20,14 @@ NO_NODE: Node = {}
 def wrong(data: Any, hint: Any, sent: str = "") -> Refusal:
     text = json.dumps(data, default=str)[:80]
     return Refusal(f" must be {values.hint_name(hint)}, but is {f'the {sent} ' if sent else ''}{text}")
+
+
+def decode(data: Any, encoding: str) -> Any:
+    kind, read = ENCODINGS[encoding]
+    try:
+        return read(data)
+    except (ValueError, TypeError, ArithmeticError, AttributeError) as error:
+        raise Refusal(f"{wrong(data, kind).text}: {error}") from None
 
 
 def name_matches(kind: Any, name: str, scope: Mapping[str, Any]) -> bool:
@@ -211,10 +219,14 @@ class RecordReader:
         fields = {}
         try:
             for name, found in node["members"].items():
-                if found == OWN:
+                if found is None:
+                    fields[name] = data[name]
+                elif found in ENCODINGS:
+                    fields[name] = decode(data[name], found)
+                elif found == OWN:
                     fields[name] = records.as_declared(shape.kind, name, data[name])
                 else:
-                    fields[name] = data[name] if found is None else self.natural(data[name], found, True)
+                    fields[name] = self.natural(data[name], found, True)
         except Refusal as refusal:
             raise refusal.within(f".{name}")
         return self._finish(shape.restore(fields), node, shape, ())

@@ -14,7 +14,7 @@ import sys
 import typing
 from typing import Any, Callable, Collection, Iterable, Iterator, Mapping
 
-from . import rows
+from . import converters, rows
 from .errors import Error
 
 type Path = tuple[Any, ...]  # The attribute names and positions that lead from a value to one of its parts.
@@ -255,16 +255,20 @@ def unvalidated_model(kind: Any, fields: Mapping[str, Any]) -> Any:
     return kind.model_construct(**fields)
 
 
-def bare_model(kind: Any, fields: dict[str, Any]) -> Any:
-    """Builds a model as unpickling does. All of `fields` count as set."""
-    model, extras, assign = object.__new__(kind), None, object.__setattr__
-    assign(model, "__pydantic_fields_set__", set(fields))
-    if kind.model_config.get("extra") == "allow":
-        extras = {name: fields.pop(name) for name in list(fields) if name not in model_fields(kind)}
-    assign(model, "__dict__", fields)
-    assign(model, "__pydantic_extra__", extras)
-    assign(model, "__pydantic_private__", {} if kind.__private_attributes__ else None)
-    return model
+def model_builder(kind: Any) -> Callable[[dict[str, Any]], Any]:
+    """Returns a function that builds a model as unpickling does. All the fields that it gets count as set."""
+    has_extras, has_private, assign = allows_extras(kind), bool(kind.__private_attributes__), object.__setattr__
+
+    def build(fields: dict[str, Any]) -> Any:
+        model, given = object.__new__(kind), set(fields)
+        extras = {key: fields.pop(key) for key in list(fields) if key not in model_fields(kind)} if has_extras else None
+        assign(model, "__pydantic_fields_set__", given)
+        assign(model, "__dict__", fields)
+        assign(model, "__pydantic_extra__", extras)
+        assign(model, "__pydantic_private__", {} if has_private else None)
+        return model
+
+    return build
 
 
 def with_fields(model: Any, fields: Mapping[str, Any]) -> Any:
@@ -371,6 +375,7 @@ def assign(record: Any, name: str, value: Any) -> None:
         object.__setattr__(record, name, value)
 
 
+@converters.cached
 def generic_parts(kind: Any) -> tuple[Any, tuple[Any, ...]]:
     """Splits a model such as Page[Item] into Page and (Item,). Any other class has no arguments."""
     if "[" not in kind.__name__:

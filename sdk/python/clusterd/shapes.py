@@ -57,6 +57,7 @@ class Shape:
         self.runs_code = records.runs_code(kind) if not self.is_tuple else "_fields" not in vars(kind)
         self.has_extras = self.is_model and records.allows_extras(kind)  # They are not in `vars`.
         self.is_simple = not (self.runs_code or self.excluded or self.is_tuple or self.is_root)
+        self.bare_model: Any = records.model_builder(kind) if self.is_model else None
 
     @functools.cached_property
     def hints(self) -> Mapping[str, Any]:
@@ -133,14 +134,14 @@ class Shape:
         if self.is_tuple:
             return tuple.__new__(self.kind, [fields[name] for name in self.fields])
         if self.is_model and not self.runs_code:
-            return records.bare_model(self.kind, fields)
+            return self.bare_model(fields)
         record = None
         if self.runs_code:  # The constructor makes what cannot be recorded, such as a lock or the state of an ORM.
             with contextlib.suppress(Exception):
                 given = copy.deepcopy(fields)
                 record = records.unvalidated_model(self.kind, given) if self.is_model else self.construct(given)
         if self.is_model:
-            return records.with_fields(records.bare_model(self.kind, {}) if record is None else record, fields)
+            return records.with_fields(self.bare_model({}) if record is None else record, fields)
         record = object.__new__(self.kind) if record is None else record
         for name, part in fields.items():
             object.__setattr__(record, name, part)

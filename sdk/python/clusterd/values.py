@@ -21,6 +21,8 @@ import typing
 import uuid
 from typing import Any, Callable, Iterable, Iterator, Mapping
 
+import msgspec
+
 from . import records
 from .annotations import hints_of
 from .records import is_model
@@ -63,13 +65,20 @@ def _parse_duration(text: str) -> datetime.timedelta:
     return -length if found[1] else length
 
 
+def _parse_uuid(text: str) -> uuid.UUID:
+    try:
+        return msgspec.convert(text, uuid.UUID)
+    except msgspec.ValidationError:  # Python also reads braces and URNs.
+        return uuid.UUID(text)
+
+
 # The types that travel as text, with their writer and reader. A subclass comes before its base.
 TEXTS: dict[Any, tuple[Callable[[Any], str], Callable[[str], Any]]] = {
     datetime.datetime: (datetime.datetime.isoformat, datetime.datetime.fromisoformat),
     datetime.date: (datetime.date.isoformat, datetime.date.fromisoformat),
     datetime.time: (datetime.time.isoformat, datetime.time.fromisoformat),
     decimal.Decimal: (str, decimal.Decimal),
-    uuid.UUID: (str, uuid.UUID),
+    uuid.UUID: (str, _parse_uuid),
     bytes: (lambda data: base64.b64encode(data).decode(), lambda text: base64.b64decode(text, validate=True)),
     pathlib.Path: (str, pathlib.Path),
 }
@@ -219,7 +228,7 @@ def classes_named(name: str, scope: Mapping[str, Any]) -> Iterator[Any]:
     if module not in sys.modules and module in sys.lazy_modules:
         importlib.import_module(module)
     for names in (getattr(sys.modules.get(module), "__dict__", {}), scope):
-        kind = names[first].resolve() if type(names.get(first)) is types.LazyImportType else names.get(first)
+        kind = found.resolve() if type(found := names.get(first)) is types.LazyImportType else found
         for inner in rest:
             kind = getattr(kind, inner, None)
         if isinstance(kind, type):

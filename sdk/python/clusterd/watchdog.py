@@ -13,6 +13,8 @@ import time
 import traceback
 from typing import Any, Callable
 
+import msgspec
+
 from .json_text import encode
 
 TICK_SECONDS = 0.5
@@ -24,20 +26,18 @@ class Interrupted(BaseException):
     """Raised inside the function."""
 
 
-class Watch:
+class Watch(msgspec.Struct, eq=False):
     """One stretch of a function's execution. `stack` is set when it has been interrupted."""
 
-    ticks = 0
+    halt: Callable[[], None]
+    ticks: int = 0
     extra_ticks: int | None = None  # The watchdog sets this when a conversion has used up TICKS.
     converting: tuple[Any, ...] = ()  # During a conversion, this holds the value.
-    cause = ""
-
-    def __init__(self, halt: Callable[[], None]) -> None:
-        self.stack: traceback.StackSummary | None = None
-        self.halt = halt
-        # The watchdog creates it before it interrupts. The function's thread takes it at the end, and keeps it. An
-        # interruption can skip the release of any lock, so that thread must take none that other functions need.
-        self.lock: threading.RLock | None = None
+    cause: str = ""
+    stack: traceback.StackSummary | None = None
+    # The watchdog creates it before it interrupts. The function's thread takes it at the end, and keeps it. An
+    # interruption can skip the release of any lock, so that thread must take none that other functions need.
+    lock: threading.RLock | None = None
 
     def describe(self) -> str:
         lines = "".join(self.stack.format()[-3:]).rstrip() if self.stack else ""

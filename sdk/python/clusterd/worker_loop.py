@@ -14,6 +14,8 @@ import threading
 import time
 from typing import TYPE_CHECKING, Any, Callable, Coroutine
 
+import msgspec
+
 from .asyncio_private import run_as
 from .logs import log
 
@@ -24,17 +26,14 @@ else:
     _Base = asyncio.AbstractEventLoop
 
 
-class Handle:
+class Handle(msgspec.Struct, eq=False):
     """A scheduled callback. `on_cancel` gets the handle."""
 
-    __slots__ = "callback", "args", "context", "due", "on_cancel"
-
-    def __init__(
-        self, callback: Callable[..., Any], args: tuple[Any, ...], context: contextvars.Context, due: float = 0.0,
-        on_cancel: Callable[[Handle], object] | None = None,
-    ) -> None:
-        self.callback: Callable[..., Any] | None = callback
-        self.args, self.context, self.due, self.on_cancel = args, context, due, on_cancel
+    callback: Callable[..., Any] | None
+    args: tuple[Any, ...]
+    context: contextvars.Context
+    due: float = 0.0
+    on_cancel: Callable[[Any], object] | None = None
 
     def cancel(self) -> None:
         self.callback, self.args = None, ()

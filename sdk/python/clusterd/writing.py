@@ -19,6 +19,8 @@ import uuid
 import zoneinfo
 from typing import Any, Callable, Iterable, Mapping, Sequence
 
+import msgspec
+
 from . import converters, records, rows, scalars, values
 from .converters import converter_for
 from .records import ATOMS
@@ -102,7 +104,7 @@ class Writer:
         types = {}
         for key, part in enumerate(data) if record is None else data.items():
             kind = type(part)
-            if kind is int or part is None or (kind is str and part.isascii() and "\0" not in part):
+            if (part.isascii() and "\0" not in part) if kind is str else (kind is int or kind is bool or part is None):
                 continue
             try:
                 data[key], found = getattr(self, _method(kind))(part)
@@ -166,7 +168,7 @@ class Writer:
                       "register_converter")
 
     def _printed(self, value: Any) -> Written:
-        return str(value), _TEXT_NAMES[type(value)]
+        return msgspec.to_builtins(value), _TEXT_NAMES[type(value)]
 
     def _text(self, value: Any, base: Any = None) -> Written:
         base = base or type(value)
@@ -523,6 +525,7 @@ class _Excluded:
     """Stands for the value of a field that must not be written."""
 
 
+@functools.lru_cache(maxsize=1024)
 def _arguments(kind: Any) -> list[Any]:
     """The paths of the type arguments of a model, as values.find_generic takes them, if they are all classes."""
     arguments = records.generic_parts(kind)[1]
