@@ -69,7 +69,7 @@ def test_a_signal_of_the_wrong_type_is_refused_or_reported() -> None:
         with pytest.raises(clusterd.APIError, match="at /cents") as refusal:
             node.client.signal(number, "paid", {"cents": "5"})
         assert refusal.value.status == 400
-        node.client.signal(number, "paid", {"cents": 5, "more": 1})
+        node.client.signal(number, "paid", {"cents": 5, "tags": [], "more": 1})
         assert node.client.wait(number) == 5
         until(lambda: node.client.sql("SELECT 1 FROM problem WHERE kind = 'signal_unhandled'"))
 
