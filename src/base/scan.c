@@ -29,12 +29,12 @@ static inline scan_bytes is_between(scan_bytes bytes, unsigned char low, unsigne
 	return (scan_bytes)((unsigned_bytes)bytes + (unsigned char)(0x80 - low)) < (signed char)(high - low - 0x7F);
 }
 
-/* Whether each byte of the block is a digit, or can begin the escape of one. */
+/* Whether each byte of the block may be a digit or its escape. The last range has the u, and the backslash in lower case. */
 static inline bool is_all_digits(const char *at)
 {
-	scan_bytes bytes = scan_load(at);
-	return scan_mask(is_between(bytes, '0', '9') | is_between(bytes | LOWER_CASE, 'a', 'f') | (bytes == '\\') |
-	                 (bytes == 'u')) == ALL_BYTES;
+	scan_bytes bytes = scan_load(at), lower = bytes | LOWER_CASE;
+	return scan_mask(is_between(bytes, '0', '9') | is_between(lower, 'a', 'f') | is_between(lower, 'u', '|')) ==
+	       ALL_BYTES;
 }
 
 /* A hash covers three neighboring blocks, wherever it begins. So only every third block is tested, and then the blocks around it. */

@@ -36,7 +36,7 @@ static inline __attribute__((always_inline)) uint64_t scan_mask(scan_bytes match
  * case or as a JSON escape. It may also return other places, so the caller must read the word itself. */
 const char *scan_for_word(const char *at, const char *end, char first, char second);
 /* Returns true if the text has 64 hexadecimal digits in a row, each in any case or as a JSON escape, as every hash of a file
- * and every link has. It may also return true for 48 digits. It reads only a third of most texts. */
+ * and every link has. It may also return true for similar texts. It reads only a third of most texts. */
 bool scan_may_have_hash(const char *start, const char *end);
 
 #endif
