@@ -427,6 +427,15 @@ class Api(NodeTest):
             self.assertIn(call["call"], self.node.request("POST", "/v1/workers/poll", body).json["detail"])
         self.assertTrue(call["no_function"])
 
+    def test_an_output_that_is_not_json_fails_only_its_call(self) -> None:
+        for output, cause in ((b'{"a":1,"a":2}', "duplicate key"), (b'["\xff"]', "invalid UTF-8"), (b"[x]", "a value")):
+            instance = self.begin("Twice", {"n": 3})
+            call = self.poll("raw", wait="30s")["calls"][0]["call"]
+            results = b'[{"call":"%s","output":%s}]' % (call.encode(), output)
+            body = b'{"worker":"raw","processes":["Double"],"concurrency":1,"leave":true,"results":%s}' % results
+            self.node.post("/v1/workers/poll", body)
+            self.assertIn(cause, self.node.get(f"/v1/instances/{instance}?wait=30s")["error"])
+
     def test_keys(self) -> None:
         version = self.node.ok("PUT", "/v1/kv/dir/a%20b", b"\xff\0", {"If-None-Match": "*"})["version"]
         response = self.node.request("GET", "/v1/kv/dir/a%20b?consistency=local")
