@@ -262,7 +262,7 @@ int public_views_create(sqlite3 *database, struct query_viewer *viewer)
 	const unsigned kind = query_viewer_kind(viewer);
 	/* The rules for calls apply to the view pi_call, and the tables behind it have none. */
 	static const char list[] = "SELECT name, type = 'view' AND name <> 'pi_call', sql FROM main.sqlite_schema "
-	                           "WHERE type IN ('table', 'view')"
+				   "WHERE type IN ('table', 'view')"
 				   " AND name NOT GLOB '" STATISTICS "*'";
 	struct buffer sql = BUFFER_EMPTY;
 	sqlite3_stmt *rows = NULL;
