@@ -5,6 +5,7 @@
 #include "base/scan.h"
 #include "base/utf8.h"
 
+#include <stddef.h>
 #include <stdint.h>
 
 #define ENVELOPE_DEPTH 2
@@ -70,11 +71,15 @@ static inline __attribute__((always_inline)) char next_character(const char **at
 /* Moves over characters that need no look: printable ASCII other than quote and backslash. */
 static inline const char *skip_plain(const char *at, const char *end)
 {
-	for (; __builtin_expect(end - at >= SCAN_WIDTH, true); at += SCAN_WIDTH) {
+	for (; __builtin_expect((uintptr_t)at + SCAN_WIDTH <= (uintptr_t)end, true); at += SCAN_WIDTH) {
 		scan_bytes bytes = scan_load(at); /* They are signed, so all that is not ASCII is below a space. */
 		uint64_t found = scan_mask((bytes < ' ') | (bytes == '"') | (bytes == '\\'));
-		if (__builtin_expect(found != 0, true))
-			return at + (unsigned)__builtin_ctzll(found);
+		if (__builtin_expect(found != 0, true)) {
+			at += (unsigned)__builtin_ctzll(found);
+			if (at >= end) /* This spares the caller its own test. */
+				unreachable();
+			return at;
+		}
 	}
 	while (at < end && (unsigned char)*at >= 0x20 && (unsigned char)*at < 0x80 && *at != '"' && *at != '\\')
 		at++;
@@ -178,8 +183,8 @@ STEP read_string(struct checker *checker, const char *at, bool *ret_is_plain)
 
 STEP read_digits(struct checker *checker, const char *at)
 {
-	const char *start = at;
-	while (at < checker->end && *at >= '0' && *at <= '9')
+	const char *start = at, *end = checker->end;
+	while (at < end && (unsigned char)(*at - '0') <= 9)
 		at++;
 	return at > start ? at : fail_at(checker, at, "a digit");
 }
