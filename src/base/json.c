@@ -217,7 +217,7 @@ static inline __attribute__((always_inline)) void note_extent(struct checker *ch
 		json_outline_add(checker->outline, index, (struct slice){start, (size_t)(end - start)});
 }
 
-/* At `first`, which is no bracket or brace. */
+/* Reads the value that begins with `first`, which is no bracket or brace. */
 STEP read_leaf(struct checker *checker, const struct container *around, const char *at, char first)
 {
 	if (first == '"') {
@@ -275,7 +275,7 @@ static const char *fail_repeated(struct checker *checker, const char *at, uint32
 	return NULL;
 }
 
-/* Behind the bracket or brace that closes the container. */
+/* Ends the container, whose closing bracket or brace precedes `at`. */
 STEP leave(struct checker *checker, const struct container *container, const char *at)
 {
 	uint32_t offset;

@@ -479,7 +479,7 @@ static bool run_task(struct runner_command *command)
 	runner_task_end_logs(command);
 	script_copy_remove(command->script);
 	command->exit.out_of_memory = cgroup_was_out_of_memory(self.cgroup);
-	/* After a refusal, the daemon that has sent the order begins anew. If the daemon has gone and then the runner gets a
+	/* After a refusal, the daemon that has sent the order tries again. If the daemon has gone and then the runner gets a
 	 * signal, the machine is shutting down. The task has no record then, so it is lost, as after a power failure. */
 	bool is_told = self.connection >= 0 && command->exit.refused;
 	if (!is_told && (self.connection >= 0 || !command->is_signalled))

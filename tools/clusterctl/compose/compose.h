@@ -32,7 +32,7 @@ struct compose {
 	msec wait_limit;                     /* 0: none */
 	bool is_applied;                     /* it only follows the jobs of `apply` */
 	const char *refusal;                 /* that the client has found in a dry run, or NULL */
-	struct compose_words kept_anonymous; /* the services whose anonymous volumes `down` does not renew */
+	struct compose_words kept_anonymous; /* `down` keeps the anonymous volumes of these services. */
 	bool records_mode;                   /* The project's key is missing, or `kept_anonymous` has changed. */
 	bool all_profiles;
 	bool knows_mounts; /* compose_learn_mounts has run */
