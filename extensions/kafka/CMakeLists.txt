@@ -6,7 +6,7 @@ if(NOT RDKAFKA_FOUND)
 endif()
 find_package(Threads REQUIRED)
 clusterd_extension(kafka USES PkgConfig::RDKAFKA Threads::Threads LinkedIn::UNISTRING)
-foreach(name json json_keys json_reader json_walk text_file arena buffer error memory utf8) # the readers of JSON and text files
+foreach(name json json_keys json_outline json_reader json_walk text_file arena buffer error memory utf8) # the readers of JSON and text files
   target_sources(extension_kafka PRIVATE ${CMAKE_SOURCE_DIR}/src/base/${name}.c)
 endforeach()
 # The thread that closes a connection may outlive the extension (see connection.c), so the code must stay mapped.
