@@ -78,7 +78,7 @@ if ! grep -qxF '<!-- starts in an empty directory -->' "$document"; then
 fi
 
 # Steps: N.command, N.expected, N.place. Also refuses a block that does not end.
-awk -v steps="$scratch/steps" -v path="${RUN_DOCS_PATH:-}" '
+awk -v steps="$scratch/steps" -v path="${RUN_DOCS_PATH:-}" -v deploys="${RUN_DOCS_DEPLOY+yes}" '
 function end_step() {
 	if (step != "") {
 		close(step ".command")
@@ -125,6 +125,10 @@ path != "" && $0 == "<!-- run: clusterd & clusterctl status --wait -->" {
 	begin_step()
 	print substr($0, 11, length($0) - 14) > (step ".command")
 	end_step()
+}
+# A reader has started this worker long before the next command, which would otherwise warn that no worker is there.
+!inside && deploys == "" && /^<!-- run: python3 [a-z_]+\.py & -->$/ {
+	$0 = "<!-- until: clusterctl worker list -o json | grep -E \"pid.: ?$![,}]\" -->"
 }
 !inside && /^<!-- until: .* -->$/ {
 	begin_step()
