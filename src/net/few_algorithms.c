@@ -79,6 +79,8 @@ static int start_provider(const OSSL_CORE_HANDLE *, const OSSL_DISPATCH *, const
 /* If a step fails, the default provider stays active, which is only slower. */
 void few_algorithms_install(void)
 {
+	if (full != nullptr)
+		return;
 	OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG | OPENSSL_INIT_NO_ADD_ALL_CIPHERS |
 	                            OPENSSL_INIT_NO_ADD_ALL_DIGESTS | OPENSSL_INIT_NO_LOAD_CRYPTO_STRINGS |
 	                            OPENSSL_INIT_NO_ATEXIT,

@@ -3,7 +3,8 @@
 #ifndef CLUSTERD_NET_FEW_ALGORITHMS_H
 #define CLUSTERD_NET_FEW_ALGORITHMS_H
 
-/* Call it once, before any other use of OpenSSL. The process then reads no openssl.cnf, and cannot use certificates. */
+/* Call it before any other use of OpenSSL. The process then reads no openssl.cnf, and cannot use certificates. A second
+ * call does nothing. */
 void few_algorithms_install(void);
 
 #endif
