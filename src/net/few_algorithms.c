@@ -11,17 +11,15 @@
 constexpr size_t OFFERED_MAX = 8; /* This many algorithms of one operation fit into its table. */
 
 /* These are the first of the names that OpenSSL has for each algorithm. */
+/* clang-format off */
 static const char *const wanted[] = {
-	"SHA2-256",    "HMAC",
-	"HKDF",        "TLS13-KDF", /* They hash, and derive keys. */
-	"X25519",      "EC",
-	"ECDH",        "ECDSA", /* A ClientHello must name a signature algorithm. */
-	"AES-256-SIV", "AES-256-CBC",
-	"AES-256-CTR", "CMAC", /* The first is built from the others. */
-	"CTR-DRBG",    "AES-256-ECB",
-	"SEED-SRC", /* They make random numbers. */
-	"AES-128-GCM", "ChaCha20-Poly1305",
+	"SHA2-256", "HMAC", "HKDF", "TLS13-KDF",             /* These hash, and derive keys. */
+	"X25519", "EC", "ECDH", "ECDSA",                     /* A ClientHello must name a signature algorithm. */
+	"AES-256-SIV", "AES-256-CBC", "AES-256-CTR", "CMAC", /* AES-256-SIV is built from the other three. */
+	"CTR-DRBG", "AES-256-ECB", "SEED-SRC",               /* The generator of random numbers needs these. */
+	"AES-128-GCM", "ChaCha20-Poly1305",                  /* TLS encrypts with these. */
 };
+/* clang-format on */
 
 static OSSL_PROVIDER *full;
 static EVP_KEM *volatile anchor; /* It is volatile so that leak checkers find the pointer. */

@@ -58,7 +58,7 @@ struct runner_report {
 	enum runner_news news;
 	pid_t pid;
 	bool has_cgroup; /* The runner has a cgroup of cgroup_create, which the daemon removes if it is killed. */
-	struct runner_exit exit; /* RUNNER_IS_ALIVE has none. */
+	struct runner_exit exit; /* It is zero if the news is RUNNER_IS_ALIVE. */
 };
 
 /* ---- runners.c ---- */

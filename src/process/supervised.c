@@ -27,10 +27,10 @@ struct supervised {
 	char *directory;
 	struct supervised_handler handler;
 	void *context;
-	struct loop_timer *soon;  /* then its directory is looked at; NULL: never needed */
+	struct loop_timer *soon;  /* When this fires, the task's directory is read. It is NULL until it is needed. */
 	struct runner_link *link; /* NULL: none */
 	bool is_starting;         /* This handle has sent the order, and has not heard that the task runs. */
-	bool running;             /* told as started */
+	bool running;             /* The handler has been told that the task has started. */
 	bool stopped;
 	bool killed;
 	msec deadline;              /* the latest extension; 0: none */

@@ -107,7 +107,7 @@ static int share_args(struct catalog *catalog, struct catalog_call *row)
 
 int call_values_share(struct catalog *catalog, struct catalog_call *row)
 {
-	/* Other kinds have no named arguments, and an index has the arguments of waits. */
+	/* Only a call of a process has named arguments. Those of a wait must stay in the row, which an index reads. */
 	bool shares_args = row->args.size >= SHARED_SIZE_MIN && slice_is(row->kind, "process");
 	int code = shares_args ? share_args(catalog, row) : 0;
 	if (code == 0)
