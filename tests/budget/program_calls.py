@@ -1,4 +1,4 @@
-"""Counts the system calls that a real node and its runner make for an isolated step, and for a task.
+"""Counts the system calls that a real node and its runner make for an isolated step, a task, and a step with resources.
 
 The programs run one after another, and a busy machine can only add calls, so the lowest count of each call is taken.
 A program's own calls are left out. So are those whose number depends on timers, on the depth of a path, or on the
@@ -18,7 +18,7 @@ from pathlib import Path
 
 from clusterd.testing import Node
 
-BUDGETS = {"step": 108, "task": 135}
+BUDGETS = {"step": 108, "task": 135, "step with resources": 153}
 COUNT = 15
 UNCOUNTED = """clock_gettime epoll_wait poll futex timerfd_settime restart_syscall read write pread64 pwrite64 fdatasync
     fcntl newfstatat statx statfs fstatfs brk mmap munmap mprotect madvise readlink mkdirat prctl""".split()
@@ -26,8 +26,10 @@ SOURCES = {
     "step": f"""process Nothing(n: Number) -> () {{ exec = ["/bin/true", "step"]  retries = 0 }}
                 workflow Main() -> [()] {{ each n in range({COUNT}) {{ Nothing(n) }} }}""",
     "task": f"""job nothing {{ count = {COUNT}  cpu = 1  exec = ["/bin/true", "task"] }}""",
+    "step with resources": f"""process Reserved(n: Number) -> () {{ exec = ["/bin/true", "step with resources"]  cpu = 1 }}
+                               workflow Main() -> [()] {{ each n in range({COUNT}) {{ Reserved(n) }} }}""",
 }
-COMMANDS = {"step": ["run"], "task": ["job", "run", "--wait"]}
+COMMANDS = {"step": ["run"], "task": ["job", "run", "--wait"], "step with resources": ["run"]}
 
 
 def trace_work(daemon: str, client: str, directory: Path) -> str:
