@@ -77,6 +77,7 @@ struct command_line {
 	bool command_follows; /* what comes after its last value is `rest`, even without "--" */
 	bool no_cluster;      /* the saved context is not read for it */
 	bool takes_bytes;     /* its values may be local paths, a local command or data, so it checks their text itself */
+	bool uses_certificates; /* The command needs all of OpenSSL; see net/few_algorithms.h. */
 };
 
 /* A section of --help. Commands that share their first word must be adjacent. */

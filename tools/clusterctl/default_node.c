@@ -167,9 +167,9 @@ int choose_node(struct context *context, const struct command_line *command, con
 		context->address = default_address();
 	if (code == 0 && name != NULL && !command->no_cluster)
 		code = saved_context_apply(context, &context->arena);
-	/* A local socket needs no OpenSSL, and the commands of the ingress need all of it for their certificates. */
+	/* A local socket needs no OpenSSL. */
 	bool uses_tls = code == 0 && !command->no_cluster && !address_is_file(context->address);
-	if (uses_tls && strncmp(command->words, "ingress ", 8) != 0)
+	if (uses_tls && !command->uses_certificates)
 		few_algorithms_install();
 	return code;
 }

@@ -23,6 +23,7 @@ static const struct command_line commands[] = {
 			{"--response-timeout", NULL, "DURATION", "how long a task may take to begin its response (default: no limit)"},
 		},
 		.run = run_ingress_enable,
+		.uses_certificates = true,
 	},
 	{
 		.words = "ingress status",
@@ -31,6 +32,7 @@ static const struct command_line commands[] = {
 		.example = "clusterctl ingress status",
 		.flags = {{"--root-certificate", NULL, NULL, "print the certificate of the cluster's own authority instead"}},
 		.run = run_ingress_status,
+		.uses_certificates = true,
 	},
 	{
 		.words = "ingress upload",
@@ -40,6 +42,7 @@ static const struct command_line commands[] = {
 		.values_min = 1,
 		.values_max = 2,
 		.run = run_ingress_upload,
+		.uses_certificates = true,
 		.takes_bytes = true,
 	},
 	{
@@ -59,6 +62,7 @@ static const struct command_line commands[] = {
 		.values_min = 1,
 		.values_max = 2,
 		.run = run_ingress_task,
+		.uses_certificates = true,
 	},
 	{
 		.words = "ingress disable",
