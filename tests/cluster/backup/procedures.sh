@@ -166,12 +166,13 @@ hide_disk() {
 	"$@"
 	[ ! -d photos.hidden ] || { rm -r photos && mv photos.hidden photos; }
 }
-# The procedure's node keeps the last copy, if it is a server.
+has_all_files() { for round in $(seq "$written"); do [ -e "$1/programs/$(hash_of "$round")" ] || return; done; }
+# The procedure's node keeps the last copy, if it is a server. It may still be fetching what an earlier fault has deleted.
 delete_files() {
-	local name
-	for name in $(others_of "$2" | cut -d ' ' -f 1,2); do rm -f "$name"/programs/[0-9a-f]*; done
-	for name in a b c; do [ ! -e "$name/programs/$(hash_of "$written")" ] || break; done
-	[ -e "$name/programs/$(hash_of "$written")" ] || fail "the test has deleted the last copy"
+	local name keeper=c
+	[[ $2 != [abc] ]] || keeper=$2
+	until_true "$keeper has every file" has_all_files "$keeper" >/dev/null
+	for name in $(others_of "$keeper"); do rm -f "$name"/programs/[0-9a-f]*; done
 	"$@"
 }
 delete_replicas() {
