@@ -156,7 +156,7 @@ def test_clusterctl_downloads_a_result_that_is_larger_than_value_max(tree, tmp_p
         node.serve(worker)
         instance = node.client.start(extended, node.client.upload_directory(tree))
         ended = clusterctl("workflow", "wait", str(instance), "--output-tree", tmp_path / "out")
-    assert "$encoded" in ended.stdout
+    assert ("$encoded" in ended.stdout) == is_encrypted
     if is_encrypted:
         assert ended.returncode == 1 and "the result is encrypted" in ended.stderr
     else:

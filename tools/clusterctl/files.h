@@ -60,6 +60,8 @@ int try_describe(struct context *context, Clusterd__Wire__InspectProcess *what, 
 bool word_is_path(struct slice word);
 /* Refuses options for the download that would have no effect. Returns an exit code. */
 int check_result_options(const struct arguments *arguments, bool waits);
+/* Replaces a result that an SDK has moved to a stored file with the content of that file. An encrypted result stays. */
+int decode_result(struct context *context, struct slice *result, bool *ret_is_encrypted);
 /* As await_end, and downloads the files of the result for --output-dir and --output-tree. Returns an exit code. */
 int await_end_with_files(struct context *context, uint64_t id, const struct arguments *arguments);
 

@@ -1,4 +1,5 @@
 #include "ask.h"
+#include "files.h"
 #include "workflows/step_warnings.h"
 #include "workflows/show_values.h"
 #include "safe_streams.h"
@@ -228,7 +229,10 @@ static int print_end(struct context *context, uint64_t id, const struct reply *r
 	if (reply->response->body_case != CLUSTERD__WIRE__RESPONSE__BODY_FINISHED)
 		return EXIT_FAILED;
 	if (strcmp(finished->state, "completed") == 0) {
-		output_json(reply->payload, stdout);
+		struct slice result = reply->payload;
+		if (decode_result(context, &result, &(bool){}) != 0)
+			return report(context);
+		output_json(result, stdout);
 		return EXIT_DONE;
 	}
 	bool says_more = strcmp(finished->error, finished->state) != 0;

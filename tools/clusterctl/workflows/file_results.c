@@ -245,15 +245,21 @@ static int save_result(struct context *context, struct slice shape, struct slice
 	return code;
 }
 
-/* An SDK moves a large result, such as a long list of files, to a stored file. Replaces `result` with the content of that. */
-static int fetch_stored_result(struct context *context, struct slice *result)
+int decode_result(struct context *context, struct slice *result, bool *ret_is_encrypted)
 {
 	struct file_id file;
 	struct buffer content = BUFFER_EMPTY;
+	*ret_is_encrypted = false;
+	if (json_check(*result, NULL) != 0 || !value_is_encoded(MACHINE_VERSION, *result))
+		return 0;
 	struct slice stored = json_get(*result, "$encoded");
-	if (!json_is(json_get(stored, "name"), "plain") || !file_value_read(stored, &file, NULL))
-		return error_set(&context->error, ERR_INVALID,
-		                 "the result is encrypted, so only an SDK with its codec can download its files");
+	if (json_kind(stored) == JSON_ARRAY) { /* This wraps a plain value that looks like an encoded one. */
+		*result = json_at(stored, 0);
+		return 0;
+	}
+	*ret_is_encrypted = !json_is(json_get(stored, "name"), "plain") || !file_value_read(stored, &file, NULL);
+	if (*ret_is_encrypted)
+		return 0;
 	FILE *copy = tmpfile();
 	if (copy == NULL)
 		return error_set(&context->error, ERR_IO, "cannot create a temporary file: %s", strerror(errno));
@@ -346,9 +352,11 @@ int await_end_with_files(struct context *context, uint64_t id, const struct argu
 	struct slice result = slice_of(cell_text(context, row, 2));
 	if (ask_file_shapes(context, name, (uint32_t)cell_number(row, 1), &context->arena, &unused, &shape) != 0)
 		return report_download(context, id);
-	if (shape.size != 0 && json_check(result, NULL) == 0 && value_is_encoded(MACHINE_VERSION, result) &&
-	    fetch_stored_result(context, &result) != 0)
+	bool is_encrypted = false;
+	if (shape.size != 0 && decode_result(context, &result, &is_encrypted) != 0)
 		return report(context);
+	if (is_encrypted)
+		return FAIL_WITH(EXIT_FAILED, "the result is encrypted, so only an SDK with its codec can download its files");
 	if (save_result(context, shape, result, tree, true) != 0 ||
 	    save_result(context, shape, result, flat, false) != 0)
 		return report_download(context, id);
