@@ -178,6 +178,24 @@ def test_an_annotation_is_understood_wholly_also_in_a_replay(hint, data, value, 
             way(hint, bad)
 
 
+@pytest.mark.parametrize("extra", ["ignore", "forbid"])
+def test_a_dataclass_inside_a_model_follows_the_rule_of_the_model(extra):
+    class Order(pydantic.BaseModel, extra=extra):
+        approval: Approval
+
+    async def workflow(ctx, order: Order):
+        return [order.approval.cents, (await ctx.signal("order", Order)).approval.cents]
+
+    simulation, data = Simulation(), {"approval": {"by": "a", "cent": 1}}
+    simulation.signal("order", data)
+    instance = simulation.start(workflow, data)
+    if extra == "forbid":
+        with pytest.raises(clusterd.WorkflowError, match=r"approval\.cent\b"):
+            instance.result()
+    else:
+        assert instance.result() == [None, None] and "warning" not in instance.log
+
+
 @pytest.mark.parametrize("hint", [
     Row[int], Batch[complex], Rates[complex], Annotated[int | str, pydantic.Field(union_mode="left_to_right")],
 ])

@@ -159,8 +159,6 @@ def is_unharmed(client, instance):
         return row if row["state"] != "running" or "cannot convert" in waiting or "operation" in waiting else None
 
     row = until(outcome)
-    if row["state"] == "completed" and row["result"]:
-        until(lambda: "would lose the recorded field discount" in str(list(client.logs(instance))))
     return row["state"] == "completed" and not row["result"]
 
 
@@ -521,7 +519,7 @@ def test_unchanged_code_passes_although_its_validator_refuses_the_value_by_now(c
 
 
 @pytest.mark.parametrize("place", ["delayed", "task"])
-def test_an_alias_only_warns_in_arguments_that_no_worker_has_read(place, caplog):
+def test_check_only_warns_of_an_alias_in_arguments_that_no_worker_has_read(place, caplog):
     with Node() as node:
         worker = clusterd.Worker(node.client)
         define(worker, "Case", place, pydantic.create_model("Order", off=alias("Off")))
@@ -530,4 +528,6 @@ def test_an_alias_only_warns_in_arguments_that_no_worker_has_read(place, caplog)
         text = "Order would ignore the recorded member off, and use a default for off"
         assert worker.check() == [] and text in caplog.text
         with serving(worker):
-            until(lambda: text in str(list(node.client.logs(instance))))
+            if place == "delayed":
+                send_go(node.client, instance)
+            assert node.client.wait(instance, 60) is False and "warning" not in str(list(node.client.logs(instance)))

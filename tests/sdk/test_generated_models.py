@@ -253,6 +253,27 @@ class Weight:
     grams: int
 
 
+@dataclasses.dataclass
+class Counted:
+    built = 0
+
+    def __post_init__(self):
+        Counted.built += 1
+
+
+@dataclasses.dataclass
+class Box[T]:
+    content: T
+
+
+def test_a_sender_reads_a_dataclass_once_unless_its_receiver_may_lack_a_class():
+    value, before = Counted(), Counted.built
+    pack_result(value, Counted)
+    assert Counted.built == before + 1
+    with pytest.raises(TypeError, match="content is a Weight; name that class"):
+        pack_result(Box(Weight(5)), Box)
+
+
 def test_a_later_converter_applies(own_converters):
     assert received([Weight(5)]) == [{"grams": 5}] and received({"grams": 5}, Weight) == Weight(5)
     clusterd.register_converter(Weight, lambda weight: weight.grams, Weight)

@@ -4,6 +4,7 @@ import collections
 import dataclasses
 import datetime
 import enum
+import itertools
 import json
 import math
 import os
@@ -95,6 +96,20 @@ def test_msgspec_writes_and_reads_every_number_and_character_as_json_does():
     numbers = [f"{chance.getrandbits(90)}.{chance.getrandbits(90)}e{chance.randrange(-360, 300)}" for _ in range(3000)]
     for written in [*numbers, "1e400", "-0", "-0.0", "1E2", r'"\ud800"', r'"\/\u00E9"', '{"a":1,"b":2,"a":3}']:
         assert repr(parse_json(written)) == repr(json.loads(written))
+
+
+@pytest.mark.parametrize("filler", [1, "a", 0.5])
+def test_an_item_has_the_same_fate_in_a_long_list(filler):
+    def received(items):
+        packed = pack(items, "it")
+        return parse_json(encode_value(packed.data))[-1], packed.types is None
+
+    def restored(items):
+        return unpack_exact(parse_json(record(clusterd, items)[0]), {})[-1]
+
+    for item, way in itertools.product([*PLAIN, *OTHERS], [received, restored]):
+        short, long = (fate(lambda: way([filler] * count + [item])) for count in (1, 100))
+        assert type(long) is type(short) and long == short
 
 
 def test_each_start_of_many_has_the_arguments_that_were_yielded():

@@ -20,7 +20,6 @@ from . import directories, error_classes, failures
 from .attempt_context import UNCHANGED, keep_decimals_or_warn, separate
 from .client import Client, File, StrPath
 from .coding import has_encoded
-from .comparison import lost_argument
 from .definitions import Definition
 from .directories import Directory
 from .errors import (
@@ -32,7 +31,7 @@ from .limits import enforcing
 from .logs import Log, Outbox, Public, current_log, log, step_logger
 from .middleware import around_step
 from .pauses import Pauses
-from .records import ATOMS, is_plain
+from .records import ATOMS
 from .reporting import Reporter
 from .retirement import Limits
 from .sending import pack, pack_bare, pack_result
@@ -251,10 +250,7 @@ def encode_process_result(output: Any) -> bytes:
 def prepare_step(definition: Definition, call: Call) -> tuple[Callable[[], Any], Callable[[Any], bytes]]:
     """Returns the function with its arguments and middleware, and the function that encodes its result."""
     types = call._assignment.get("args_types")
-    arguments = enforcing(definition.decode, data := call._assignment["input"], types)
-    if not (types or definition.takes_json or ATOMS.issuperset(map(type, data.values())) or is_plain(arguments)):
-        if renamed := lost_argument(data, arguments):
-            call.log.warn(renamed)
+    arguments = enforcing(definition.decode, call._assignment["input"], types)
     function = functools.partial(definition.function, **arguments)
     convert: Any = functools.partial(encode_step_result, definition, "args_types" in call._assignment)
     if definition.kind == "process":

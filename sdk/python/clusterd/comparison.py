@@ -2,9 +2,8 @@
 
 Two calls of one step in another order match the journal by name, but each would get the result of the other.
 
-In JSON without types, decoding ignores a member that the class lacks, and gives a missing field its default. For a
-signal, the first gets a warning. Both in one record may mean that a renamed field would lose its recorded value. A move
-and `check` refuse that, and a worker warns of it.
+In JSON without types, a model may ignore a member that it lacks, and give a missing field its default. Both in one
+record may mean that a renamed field would lose its recorded value, so a move and `check` refuse that.
 """
 
 import contextlib
@@ -15,7 +14,7 @@ from typing import Any, Callable, Collection, Iterable, Iterator, Mapping, Named
 from . import records
 from .converters import converter_for
 from .records import ATOMS, TAG, UNREADABLE, Path
-from .values import DICTIONARIES
+from .values import DICTIONARIES, is_record_class
 from .writing import to_json
 
 type Entry = Mapping[str, Any]
@@ -24,7 +23,6 @@ type Entry = Mapping[str, Any]
 class Match(NamedTuple):
     """A record inside a decoded value, together with the JSON object that it came from."""
 
-    where: str
     path: Path
     record: Any
     given: dict[str, Any]
@@ -93,82 +91,67 @@ def ignored_member(matches: list[Match], recorded: Callable[[Path, str], bool] =
 
     `recorded` tells whether a field had its default in the first delivery too. Returns "" if there is no such field.
     """
-    for _, path, record, given, fields, _, is_decoded in matches:
+    for path, record, given, fields, _, is_decoded in matches:
         for name, ignored in _ignored_names(kind := record.__class__).items() if is_decoded else ():
             sent = [key for key in fields[name] if key in given]
             if sent and ignored.issuperset(sent) and name not in records.given_fields(record):
-                if not recorded(path, name) and not _has_json(vars(record).get(name), given[sent[0]]):
+                if not recorded(path, name) and not reproduces(given[sent[0]], vars(record).get(name)):
                     return f"{kind.__name__} would ignore the recorded member {sent[0]}, and use a default for {name}"
     return ""
 
 
-def lost_argument(data: Any, arguments: Any) -> str:
-    """Describes a member that the arguments of a step or a task have lost in favor of a default, or returns ""."""
-    matches = records_with_data(data, arguments)
-    return renamed_field(matches, ()) or ignored_member(matches)
-
-
-def _has_json(value: Any, data: Any) -> bool:
+def reproduces(data: Any, value: Any) -> bool:
     with contextlib.suppress(Exception):  # A converter may raise anything.
-        return bool(to_json(value) == data)
+        again = to_json(value)
+        return bool(again == data and type(again) is type(data))
     return False
 
 
 def dropped_member(data: Any, value: Any) -> str:
-    """Gives the path of a member of `data` that is missing from `value`, which was decoded from it, or else ""."""
+    """Gives the path of a member of `data` that `value` has ignored, or else "". A model follows its own rule."""
     for path, record, lost, _ in unknown_members(records_with_data(data, value)):
-        fields = records.model_fields(type(record)).values() if records.is_model(type(record)) else ()
-        if all(isinstance(getattr(each, "validation_alias", None) or "", str) for each in fields):  # Not a path.
-            for name in lost:
-                if name not in records.parts_of(record) and not hasattr(type(record), name):
-                    return f"{path}.{name}"
+        if not any(records.is_model(type(records.find(value, path[:end]))) for end in range(len(path) + 1)):
+            for name in [each for each in lost if not hasattr(type(record), each)]:
+                return "".join(f"[{step}]" if type(step) is int else f".{step}" for step in (*path, name))
     return ""
 
 
 def records_with_data(data: Any, value: Any) -> list[Match]:
     """Returns each record in `value` that has an object in `data`."""
     found: list[Match] = []
-    _match(data, value, "", (), found)
+    _match(data, value, (), found)
     return found
 
 
-def _match(data: Any, value: Any, where: str, path: Path, found: list[Match]) -> None:
+def _match(data: Any, value: Any, path: Path, found: list[Match]) -> None:
     if type(data) not in (list, dict) or converter_for(type(value)) or records.is_plain(value):
         return
     given = _untagged(data)
-    fields = _names_in_json(value)
+    fields = records.names_in_json(value.__class__) if is_record_class(type(value)) else None
     if fields and [] in fields.values():  # A root model has no object of its own.
-        _match(given, getattr(value, *fields), where, (*path, *fields), found)
+        _match(given, getattr(value, *fields), (*path, *fields), found)
         return
     if fields is None or not isinstance(given, dict):
         parts = records.parts_of(value)
         for key, item in records.parts_of(given).items():
             if key in parts:
-                _match(item, parts[key], f"{where}[{key}]", (*path, key), found)
+                _match(item, parts[key], (*path, key), found)
         return
     known = {name: field for field, names in fields.items() for name in names}
     is_decoded = data.get(TAG) != "attributes"
-    found.append(Match(where, path, value, given, fields, given.keys() - known.keys(), is_decoded))
+    found.append(Match(path, value, given, fields, given.keys() - known.keys(), is_decoded))
     for name, field in known.items():
         if type(given.get(name)) not in ATOMS:
             part, step = getattr(value, field, None), field if records.is_record(value) else list(fields).index(field)
-            _match(given[name], part, f"{where}.{name}", (*path, step), found)
+            _match(given[name], part, (*path, step), found)
 
 
-def unknown_members(matches: Iterable[Match]) -> Iterator[tuple[str, Any, list[str], list[str]]]:
+def unknown_members(matches: Iterable[Match]) -> Iterator[tuple[Path, Any, list[str], list[str]]]:
     """Yields each record whose data has other members than its fields: its path, itself, those, and absent fields."""
-    for where, _, record, given, fields, unknown, _ in matches:
+    for path, record, given, fields, unknown, _ in matches:
         harmless = [UNREADABLE, *getattr(type(record), "model_computed_fields", ())] if unknown else ()
         if unknown and (lost := [name for name in given if name in unknown and name not in harmless]):
-            yield where, record, lost, [field for field, names in fields.items() if given.keys().isdisjoint(names)]
-
-
-def _names_in_json(value: Any) -> Mapping[str, list[str]] | None:
-    """The names that each field of a record may have in JSON. Returns None for any other value."""
-    if records.is_record(value):
-        return records.names_in_json(value.__class__)
-    names = getattr(value, "_fields", None) if isinstance(value, tuple) else None
-    return {name: [name] for name in names} if names else None
+            yield path, record, lost, [field for field, names in fields.items() if given.keys().isdisjoint(names)]
 
 
 def _untagged(data: Any) -> Any:

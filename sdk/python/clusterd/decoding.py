@@ -33,7 +33,7 @@ class Delivery:
 
     def read(self, reader: Reader, data: Any) -> Any:
         if self.source:
-            return read_whole(reader, data, reader.root, self.source.hint)
+            return read_whole(reader, data, self.source.hint)
         return read_members(reader, data, self.execution.definition.hints)
 
     def first(self) -> Any:
@@ -45,7 +45,7 @@ class Delivery:
             value = limits.enforcing(self.read, reader, self.data)
         if reader.has_converted or (reader.has_run_code and not self._is_as_sent(value)):
             self._record(value)
-        if self.types is None and not is_plain(value):
+        if self.types is None and self.execution.refuses_losses:
             self._note_ignored(value)
         return value
 
@@ -98,12 +98,9 @@ class Delivery:
         """JSON without types does not say whether an unknown member beside a default is a field with another name."""
         execution, matches = self.execution, records_with_data(self.data, value)
         if renamed := renamed_field(matches, ()):
-            if execution.doubts is not None:
-                execution.doubts.append(renamed)
-            elif execution.refuses_losses:
+            if execution.doubts is None:
                 raise Blocked("error", f"cannot convert {self.what}: {renamed}")
-            else:
-                execution.warn(renamed)
+            execution.doubts.append(renamed)
         elif ignored := ignored_member(matches):
             note(execution, ignored)
 

@@ -8,7 +8,7 @@ from typing import Any
 from . import records, scalars
 from .converters import converter_for
 from .records import ATOMS
-from .values import Refusal
+from .values import TEXTS, Refusal
 from .writing import Loss, secret_loss, to_json
 
 _SEQUENCES = (list, tuple)
@@ -34,6 +34,8 @@ def require_equal(sent: Any, got: Any) -> None:
             raise _other_class(sent, got)
         if not is_same(converter.encode(sent), converter.encode(got)) or _is_unequal(sent, got):
             raise Loss(f" would change: the converter for {kind.__name__} does not restore it")
+    elif kind in TEXTS and type(got) is kind and not _is_unequal(sent, got):
+        return
     elif records.is_record(sent):
         if type(got) is not kind and records.generic_parts(kind)[0] is not records.generic_parts(type(got))[0]:
             raise _other_class(sent, got)
@@ -48,8 +50,8 @@ def require_equal(sent: Any, got: Any) -> None:
     elif isinstance(sent, (*_SEQUENCES, *_SETS)) and isinstance(got, (*_SEQUENCES, *_SETS)):
         if len(sent) != len(got) or (set(sent) != set(got) and to_json(set(sent)) != to_json(set(got))):
             raise Loss(" would arrive with other items")
-    elif records.is_secret(sent):
-        if not records.is_secret(got) or sent.get_secret_value() != got.get_secret_value():
+    elif records.is_secret(kind):
+        if not records.is_secret(type(got)) or sent.get_secret_value() != got.get_secret_value():
             raise secret_loss()
     elif type(got) is not kind and (builtin := scalars.to_builtin(sent)) is not sent:
         require_equal(builtin, got)
@@ -66,10 +68,10 @@ def _other_class(sent: Any, got: Any) -> Loss:
 
 def _is_unequal(sent: Any, got: Any) -> bool:
     """Some classes compare by identity, and arrays give no single answer."""
-    kind: Any = type(sent)
-    with contextlib.suppress(Exception):
-        return kind.__eq__ is not object.__eq__ and (sent == got) is False
-    return False
+    try:
+        return sent.__class__.__eq__ is not object.__eq__ and (sent == got) is False
+    except Exception:
+        return False
 
 
 def _require_equal_items(sent: Any, got: Any, keys: Any) -> None:

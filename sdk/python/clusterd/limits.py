@@ -28,11 +28,8 @@ _checks: dict[tuple[int, type], tuple[Any, list[Check]]] = {}  # An entry holds 
 
 def enforcing[T](function: Callable[..., T], *arguments: Any) -> T:
     """Limits apply only within this call, so that a function which replays can send what it has sent before."""
-    token = _are_enforced.set(True)
-    try:
+    with _are_enforced.set(True):
         return function(*arguments)
-    finally:
-        _are_enforced.reset(token)
 
 
 def _is_of_pydantic(metadata: Any, name: str) -> bool:

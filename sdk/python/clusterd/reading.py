@@ -16,7 +16,8 @@ import zoneinfo
 from typing import Any, Callable, Iterable, Iterator, Mapping, Sequence
 
 from . import converters, limits, records, unions, values
-from .reading_records import Node, RecordReader, decode, find_subclass, name_matches, require_no_sibling, wrong
+from .comparison import reproduces
+from .reading_records import NO_NODE, Node, RecordReader, decode, find_subclass, name_matches, require_no_sibling, wrong
 from .records import ATOMS
 from .shapes import shape_of
 from .values import AGAIN, ENCODINGS, NONE, OWN, Refusal
@@ -24,7 +25,7 @@ from .writing import Type, to_json
 
 PLANS = 4096  # A program may create annotations without end.
 CLASSES = ("record", "root", "model", "enum", "converted")
-PLAIN: Node = {}
+AGAIN_MARK = sentinel("AGAIN_MARK")  # It stands for a part of the type AGAIN until `fill_in` replaces it.
 MISMATCHES = (LookupError, AttributeError, json.JSONDecodeError)  # Any client of the HTTP API may send types.
 
 # Each plan holds its annotation, whose id is the key.
@@ -161,7 +162,7 @@ class Reader(RecordReader):
     def _members(
         self, data: Any, node: Node, read_key: Callable[[str, Type], Any], read: Callable[[str, Any, Type], Any]
     ) -> dict[Any, Any]:
-        members, types, each = {}, node.get("members", PLAIN), node.get("each")
+        members, types, each = {}, node.get("members", NO_NODE), node.get("each")
         for (key, item), found in zip(data.items(), itertools.cycle(node.get("keys", [None]))):
             try:
                 members[read_key(key, found)] = read(key, item, types.get(key, each))
@@ -199,7 +200,7 @@ class Reader(RecordReader):
         node, converter = self.node(found), converters.converter_for(kind)
         assert converter
         if node.get("is") != "converted":
-            return self._decode_with(converter, data, PLAIN)
+            return self._decode_with(converter, data, NO_NODE)
         own = converters.converter_for(find_subclass(kind, node["class"]) or kind)
         if not own or values.short_name(own.name) != values.short_name(node["class"]):
             raise self._wrong(data, found, hint)
@@ -324,7 +325,7 @@ class Reader(RecordReader):
         if known is None and item_hint is Any and key_hint in (Any, str) and (found is None or name != "dict"):
             return build(data)  # A record becomes the JSON that SQL shows.
         return build(self._members(
-            data, node if name in ("dict", "record") else PLAIN,
+            data, node if name in ("dict", "record") else NO_NODE,
             lambda key, each: self._key(key, each, key_hint, strict),
             lambda key, item, each: self.read(item, each, hints.get(key, item_hint), strict or name == "record"),
         ))
@@ -363,7 +364,8 @@ class Reader(RecordReader):
                 fitting.append(value := self.read(data, found, choice, strict))
             except Refusal:
                 continue
-            if unions.reproduces(data, value) if found is None and not strict else _is_as_sent(data, value, node):
+            is_same_kind = type(value).__name__ == node.get("is", type(data).__name__)  # Of container, or of number.
+            if reproduces(data, value) if found is None and not strict else is_same_kind:
                 fitting = [value]
                 break
         if not fitting:
@@ -401,21 +403,6 @@ def _choices_in(hint: Any) -> Iterator[Any]:
     return iter(inner if len(inner) > 1 or not typing.get_origin(hint) else [meant])
 
 
-def _is_as_sent(data: Any, value: Any, node: Node) -> bool:
-    """Whether it is the same kind of container or number."""
-    return bool(type(value).__name__ == node.get("is", type(data).__name__))
-
-
-class _Again:
-    """Stands for a part of the type AGAIN until `fill_in` replaces it."""
-
-    def __deepcopy__(self, _: object) -> _Again:
-        return self
-
-
-AGAIN_MARK = _Again()
-
-
 def fill_in(value: Any, fresh: Any) -> None:
     """Gives `value` the parts that were not recorded. `fresh` has been decoded from the original JSON."""
     if type(value) is dict or records.is_record(value):
@@ -436,26 +423,19 @@ def read_members(reader: Reader, data: Mapping[str, Any], hints: Mapping[str, An
     found = {}
     for name, part in data.items():
         try:
-            try:
-                node = reader.node(reader.root)
-                own = node.get("members", PLAIN).get(name, node.get("each"))
-            except MISMATCHES as error:
-                raise _mismatch(error) from error
-            found[name] = read_whole(reader, part, own, hints.get(name, Any))
+            found[name] = read_whole(reader, part, hints.get(name, Any), name)
         except Refusal as refusal:
             raise refusal.within(name)
     return found
 
 
-def _mismatch(error: Exception) -> Refusal:
-    return Refusal(f" does not match the types that came with it ({error!r})")
-
-
-def read_whole(reader: Reader, data: Any, found: Type, hint: Any) -> Any:
-    """A receiver without an annotation gets the JSON that SQL shows."""
-    if not reader.is_exact and (hint is Any or hint is object or isinstance(hint, typing.TypeVar)):
-        return data
+def read_whole(reader: Reader, data: Any, hint: Any, argument: str | None = None) -> Any:
+    """Reads a value, or one argument. A receiver without an annotation gets the JSON that SQL shows."""
     try:
+        node = NO_NODE if argument is None else reader.node(reader.root)
+        found = reader.root if argument is None else node.get("members", NO_NODE).get(argument, node.get("each"))
+        if not reader.is_exact and (hint is Any or hint is object or isinstance(hint, typing.TypeVar)):
+            return data
         return reader.read(data, found, hint, reader.is_exact)
     except MISMATCHES as error:
-        raise _mismatch(error) from error
+        raise Refusal(f" does not match the types that came with it ({error!r})") from error

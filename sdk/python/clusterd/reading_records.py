@@ -59,6 +59,7 @@ class RecordReader:
 
     Attributes:
         has_converted: A part had no type or was filled in, so another reading may give another value.
+        has_found_class: It has looked up a class by its name, because no annotation named it.
         has_run_code: It has built a record whose class has code of its own.
         has_new_fields: It has given a trusted value the default of a field that its class has gained.
         is_whole: No part has had the type AGAIN.
@@ -72,7 +73,7 @@ class RecordReader:
         self.nodes: list[Node] = types if type(types) is list else []
         self.root: Type = len(types) - 1 if type(types) is list else types
         self.trusts, self.is_exact, self.scope = trusts, scope is not None, scope or {}
-        self.has_converted = self.has_run_code = self.has_new_fields = self.in_model = False
+        self.has_converted = self.has_run_code = self.has_new_fields = self.has_found_class = self.in_model = False
         self.is_whole, self.widened = True, ""
         self._hints, self._classes, self._is_sender = hints, dict(classes), bool(classes)
         self._unchanged: dict[Type, Shape] = {}  # The types of trusted records whose class is as it was recorded.
@@ -100,7 +101,7 @@ class RecordReader:
         return {**{each.__qualname__: each for each in kinds}, **{values.class_name(each): each for each in kinds}}
 
     def find_class(self, node: Node) -> Any:
-        name = node["class"]
+        name, self.has_found_class = node["class"], True
         if (kind := self._classes.get(name)) is None:
             if not self.is_exact:
                 raise Refusal(f" is a {values.short_name(name)}; name that class in the annotation")
@@ -267,7 +268,7 @@ class RecordReader:
             name = sent if sent in shape.digests else shape.field_of.get(key) or shape.field_of.get(sent)
             if name is None:
                 gone += [sent] if sent else []
-                if shape.is_model and records.allows_extras(shape.kind) and key in data:
+                if shape.has_extras and key in data:
                     fields[key] = self.natural(data[key], found, self.is_exact)
                 continue
             before = self._unvalidated

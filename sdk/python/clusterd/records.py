@@ -12,7 +12,7 @@ import math
 import operator
 import sys
 import typing
-from typing import Any, Callable, Collection, Iterable, Iterator, Mapping
+from typing import Any, Callable, Iterable, Iterator, Mapping
 
 from . import converters, rows
 from .errors import Error
@@ -20,6 +20,8 @@ from .errors import Error
 type Path = tuple[Any, ...]  # The attribute names and positions that lead from a value to one of its parts.
 
 ATOMS = frozenset([type(None), str, int, bool, float])
+NO_FLOATS = ATOMS - {float}
+SHORT_LIST = 16  # For a longer list, it pays to have C compare the classes of the items.
 FINITE = 0.0, math.inf  # The range of the floats that JSON has.
 TAG = "$python"
 UNREADABLE = "$unreadable"  # In this member, release 0.10 listed the fields of a record that it could not read.
@@ -51,7 +53,8 @@ def _are_plain(items: Iterable[Any], floats: tuple[float, float] | None, depth: 
             if not depth or TAG in item or not _are_plain(item.values(), floats, depth - 1):
                 return False
         elif kind is list:
-            if not depth or not _are_plain(item, floats, depth - 1):
+            is_flat = len(item) > SHORT_LIST and (NO_FLOATS if floats else ATOMS).issuperset(map(type, item))
+            if not depth or not (is_flat or _are_plain(item, floats, depth - 1)):
                 return False
         elif kind is not bool and item is not None:
             return False
@@ -69,24 +72,14 @@ def is_model(kind: Any) -> bool:
     return isinstance(kind, type) and _is_model(kind)
 
 
-@functools.lru_cache(maxsize=1024)
-def _is_record(kind: Any) -> bool:
+def is_record(value: Any) -> bool:
+    kind: Any = type(value)
     return _is_model(kind) or hasattr(kind, "__dataclass_fields__")
 
 
-def is_record(value: Any) -> bool:
-    kind: Any = type(value)
-    return _is_record(kind)
-
-
-@functools.lru_cache(maxsize=1024)
-def _is_secret(kind: Any) -> bool:
+@converters.cached
+def is_secret(kind: Any) -> bool:
     return hasattr(kind, "get_secret_value")  # This is slow for the class of a model.
-
-
-def is_secret(value: Any) -> bool:
-    kind: Any = type(value)
-    return _is_secret(kind)
 
 
 def model_fields(kind: Any) -> Mapping[str, Any]:
@@ -98,7 +91,8 @@ def model_fields(kind: Any) -> Mapping[str, Any]:
 def names_in_json(kind: Any) -> dict[str, list[str]]:
     """The names that each field of a record may have in JSON. The field of a root model has none."""
     if not is_model(kind):
-        return {field.name: [field.name] for field in dataclasses.fields(kind)}
+        names = kind._fields if issubclass(kind, tuple) else [field.name for field in dataclasses.fields(kind)]
+        return {name: [name] for name in names}
     if any(base.__name__ == "RootModel" for base in kind.__mro__):
         return {name: [] for name in model_fields(kind)}
     return {
@@ -110,12 +104,6 @@ def names_in_json(kind: Any) -> dict[str, list[str]]:
 
 def field_of(kind: Any, name: str) -> Any:
     return model_fields(kind).get(name) if is_model(kind) else None
-
-
-def is_required(kind: Any, name: str) -> bool:
-    """Whether a model has this field, and no default for it."""
-    field = field_of(kind, name)
-    return field is not None and bool(field.is_required())
 
 
 def reads_member(kind: Any, name: str, member: str) -> bool:
@@ -141,12 +129,6 @@ def alias_choices(kind: Any) -> dict[str, str]:
         choice: name for name, field in fields
         for choice in getattr(field.validation_alias, "choices", ()) if isinstance(choice, str)
     }
-
-
-def reads_path(kind: Any, member: str) -> bool:
-    """Whether an AliasPath or AliasChoices of a model's field begins with this member."""
-    fields = model_fields(kind).values() if is_model(kind) else ()
-    return any(member in _first_members(each.validation_alias) for each in fields)
 
 
 def _first_members(alias: Any) -> list[Any]:
@@ -211,14 +193,11 @@ def read_model(kind: Any, text: str) -> Any:
     return kind.model_validate_json(text)
 
 
-def model_default(kind: Any, name: str) -> Any:
-    return model_fields(kind)[name].get_default(call_default_factory=True)
-
-
 def allows_extras(kind: Any) -> bool:
     return bool(kind.model_config.get("extra") == "allow")
 
 
+@functools.lru_cache(maxsize=1024)
 def runs_code(kind: Any) -> bool:
     """Whether building a record may run code of the program, or of an ORM."""
     if is_model(kind):
@@ -247,12 +226,6 @@ def validated_model(kind: Any, fields: Mapping[str, Any]) -> Any:
     if may_skip_validation(kind) or [] in names_in_json(kind).values():
         return kind(**fields)
     return kind.model_validate(fields)
-
-
-def unvalidated_model(kind: Any, fields: Mapping[str, Any]) -> Any:
-    if hasattr(kind, "_sa_class_manager"):  # Only the constructor gives a table of SQLModel its state.
-        return kind(**fields)
-    return kind.model_construct(**fields)
 
 
 def model_builder(kind: Any) -> Callable[[dict[str, Any]], Any]:
@@ -290,11 +263,6 @@ def excluded_fields(kind: Any) -> list[str]:
     return [name for name, field in found.items() if field.exclude is True]
 
 
-@functools.lru_cache(maxsize=1024)
-def _dataclass_fields(kind: Any) -> tuple[str, ...]:
-    return tuple(field.name for field in dataclasses.fields(kind))
-
-
 def _has_descriptor(kind: type, name: str) -> bool:
     return any(hasattr(vars(base)[name], "__get__") for base in kind.__mro__ if name in vars(base))
 
@@ -306,19 +274,17 @@ class LeftOutError(Error):
 def read_fields(record: Any) -> tuple[dict[str, Any], dict[str, Exception]]:
     """Returns the value of each field that can be read, and the error of each other one."""
     kind: Any = type(record)
-    found = {}
+    found, known = {}, names_in_json(kind)
     errors: dict[str, Exception] = {}
+    if getattr(record, "__dict__", {}).keys() == known.keys():
+        if not (getattr(record, "__pydantic_extra__", None) if _is_model(kind) else runs_code(kind)):
+            return known | getattr(record, "__dict__", {}), {}  # The fields are in their declared order.
     if _is_model(kind):
-        known: Collection[str] = (declared := model_fields(kind))
-        if vars(record).keys() == declared.keys() and not getattr(record, "__pydantic_extra__", None):
-            return dict(vars(record)), {}
         found = {  # A relationship of SQLModel is not a field.
             name: value for name, value in vars(record).items()
             if name in known or (name in given_fields(record) and not _has_descriptor(kind, name))
         }
         found.update(getattr(record, "model_extra", None) or {})
-    else:
-        known = _dataclass_fields(kind)
     left_out = rows.left_out_columns(record, _is_model(kind))
     for name in known:
         try:

@@ -37,13 +37,9 @@ def to_builtin(value: Any) -> Any:
     return value
 
 
-def without_missing(model: Any) -> Any:
-    """A pydantic model writes its own JSON, so this copies it with None for each missing value."""
-    found = {id(part): None for _, part in records.walk(model) if is_missing(part)} if "pandas" in sys.modules else {}
-    return copy.deepcopy(model, found) if found else model
-
-
-def with_builtins(model: Any) -> Any:
-    """Pydantic cannot write most of NumPy's scalars, so this copies a model with Python's in their place."""
-    found = {id(part): builtin for _, part in records.walk(model) if (builtin := to_builtin(part)) is not part}
+def with_builtins(model: Any, only_missing: bool = False) -> Any:
+    """Pydantic writes neither missing values nor most of NumPy's scalars, so this copies a model with Python's."""
+    walked = () if only_missing and "pandas" not in sys.modules else records.walk(model)
+    parts = [part for _, part in walked if not only_missing or is_missing(part)]
+    found = {id(part): builtin for part in parts if (builtin := to_builtin(part)) is not part}
     return copy.deepcopy(model, found) if found else model

@@ -19,6 +19,8 @@ from .records import FINITE, TAG, is_plain
 from .values import Refusal
 from .writing import ExactWriter, Loss, Type, Writer, Written
 
+type Parts = Mapping[Any, Any]  # Arguments or their annotations by name. A single value has the name None.
+
 EXACT = "clusterd:Typed"  # A worker of an earlier release finds no such class, and so blocks the instance.
 TYPES_BYTES = 1500 << 10  # The cluster takes 2 MiB, and encryption adds a third.
 _MARKS = f"{__package__}.legacy.marks"
@@ -81,6 +83,8 @@ def _check_records(writer: Writer, has_opaque: bool) -> tuple[Any, Refusal] | No
             for path, part in records.walk(record) if has_opaque else ():  # A member may equal its bare value.
                 if isinstance(part, enum.Enum) and records.find(copy, path) is not part:
                     raise Loss(f" would arrive with the bare value of {part!r}; give each field its declared type")
+            if not (reader.widened or reader.has_found_class):
+                writer.restored.add(id(record))
         except Loss as loss:
             return record, loss
         except Refusal as refusal:
@@ -97,7 +101,7 @@ def _path_to(value: Any, part: Any) -> str | None:
     return None
 
 
-def _write_checked(write: Callable[[Writer], Written], locate: Callable[[Any], str]) -> tuple[Packed, set[int]]:
+def _write_checked(write: Callable[[Writer], Written], parts: Parts) -> tuple[Packed, set[int]]:
     """Some models can read only their own JSON, for example with a validator that parses text.
 
     A record that its class refuses is sent, because a receiver of that type refuses it too, and another may accept it.
@@ -111,31 +115,39 @@ def _write_checked(write: Callable[[Writer], Written], locate: Callable[[Any], s
         if not (found := _check_records(writer, bool(opaque))):
             return Packed(data, writer.types(root)), writer.restored
         record, refusal = found
-        loss = refusal.within(locate(record)) if isinstance(refusal, Loss) else loss
+        if isinstance(refusal, Loss):
+            paths = [(name or "") + path for name in parts if (path := _path_to(parts[name], record)) is not None]
+            loss = refusal.within([*paths, *parts][0] or "")
         if models := _outermost_models(record) - opaque:
             opaque |= models
         elif loss:
             raise loss
         else:
-            return first, writer.restored
+            return first, set()
+
+
+def _require_fit(packed: Packed, parts: Parts, hints: Parts, restored: set[int]) -> None:
+    """Reads each part as its receiver will, unless the check of a record has done so already."""
+    reader = Reader(packed.types)
+    for name in [each for each, part in parts.items() if type(part) is not hints.get(each) or id(part) not in restored]:
+        try:
+            read_whole(reader, packed.data if name is None else packed.data[name], hints.get(name, Any), name)
+        except Refusal as refusal:
+            raise Loss(refusal.text).within(refusal.path).within(name or "") from None
+        if reader.widened:  # The cluster would drop the other fields.
+            raise Loss(reader.widened).within(name or "")
 
 
 def _pack(
-    write: Callable[[Writer], Written], locate: Callable[[Any], str], read: Callable[[Reader, Any, set[int]], None],
-    where: str, refuses: Callable[[], bool],
+    write: Callable[[Writer], Written], parts: Parts, hints: Parts, where: str, refuses: Callable[[], bool]
 ) -> Packed:
     with _naming(where):
         try:
-            packed, restored = _write_checked(write, locate)
+            packed, restored = _write_checked(write, parts)
             if (size := len(msgspec.json.encode(packed.types))) > TYPES_BYTES:
                 advice = "send plain data, or a file"
                 raise Refusal(f" needs {size} bytes for its types, but the limit is 1,500 KiB; {advice}")
-            try:
-                read(reader := Reader(packed.types), packed.data, restored)
-            except Refusal as refusal:
-                raise Loss(refusal.text).within(refusal.path) from None
-            if reader.widened:  # The cluster would drop the other fields.
-                raise Loss(reader.widened)
+            _require_fit(packed, parts, hints, restored)
             return packed
         except Loss:
             if refuses():
@@ -151,35 +163,22 @@ def pack(value: Any, where: str, hint: Any = Any, refuses: Callable[[], bool] = 
     """
     if is_plain(value, FINITE):
         return Packed(value)
-
-    def read(reader: Reader, data: Any, restored: set[int]) -> None:
-        if type(value) is not hint or id(value) not in restored:
-            read_whole(reader, data, reader.root, hint)
-
-    return _pack(lambda writer: writer.write(value), lambda part: _path_to(value, part) or "", read, where, refuses)
+    return _pack(lambda writer: writer.write(value), {None: value}, {None: hint}, where, refuses)
 
 
 def pack_arguments(given: Mapping[str, Any], hints: Mapping[str, Any], refuses: Callable[[], bool] = always) -> Packed:
-    if not (typed := [name for name, value in given.items() if not is_plain(value, FINITE)]):
+    if not (typed := {name: value for name, value in given.items() if not is_plain(value, FINITE)}):
         return Packed(dict(given))
-
-    def locate(part: Any) -> str:
-        return next((name + path for name in typed if (path := _path_to(given[name], part)) is not None), typed[0])
-
-    def read(reader: Reader, data: Any, restored: set[int]) -> None:
-        for name in typed:
-            if type(given[name]) is not hints.get(name) or id(given[name]) not in restored:
-                read_members(reader, {name: data[name]}, hints)
-                reader.widened = reader.widened if not reader.widened.startswith(" ") else name + reader.widened
-
-    return _pack(lambda writer: writer.arguments(given), locate, read, "the argument ", refuses)
+    return _pack(lambda writer: writer.arguments(given), typed, hints, "the argument ", refuses)
 
 
 def pack_result(value: Any, hint: Any) -> Packed:
     """The result of a step or a run must fit its annotation, because the function could not continue otherwise."""
-    if type(value) is not hint and is_plain(value):
+    if not is_plain(value, FINITE):
+        return limits.enforcing(pack, value, "the result", hint)
+    if type(value) is not hint:
         limits.enforcing(unpack, value, None, hint, "the result")
-    return limits.enforcing(pack, value, "the result", hint)
+    return Packed(value)
 
 
 def pack_bare(value: Any, where: str, refuses: Callable[[], bool] = always) -> Any:
@@ -242,7 +241,7 @@ def unpack(data: Any, types: Any, hint: Any, where: str) -> Any:
         if type(data) is hint or hint is Any:
             return data
     with _naming(where):
-        return read_whole(reader := Reader(types), data, reader.root, hint)
+        return read_whole(Reader(types), data, hint)
 
 
 def unpack_arguments(data: Mapping[str, Any], types: Any, hints: Mapping[str, Any]) -> dict[str, Any]:

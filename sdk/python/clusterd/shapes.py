@@ -46,7 +46,7 @@ class Shape:
     def __init__(self, kind: Any) -> None:
         self.kind, self.is_model, self.is_tuple = kind, records.is_model(kind), values.is_named_tuple(kind)
         self.name = values.class_name(records.generic_parts(kind)[0])
-        names = {name: [name] for name in kind._fields} if self.is_tuple else records.names_in_json(kind)
+        names = records.names_in_json(kind)
         self.fields, self.field_set = tuple(names), frozenset(names)
         self.is_root = [] in names.values()
         aliases = {key: name for name, keys in names.items() for key in keys}
@@ -105,7 +105,7 @@ class Shape:
 
     def is_required(self, name: str) -> bool:
         if self.is_model:
-            return records.is_required(self.kind, name)
+            return bool(records.model_fields(self.kind)[name].is_required())
         if self.is_tuple:
             return name not in self.kind._field_defaults
         field = self.kind.__dataclass_fields__[name]
@@ -113,7 +113,7 @@ class Shape:
 
     def default(self, name: str) -> Any:
         if self.is_model:
-            return records.model_default(self.kind, name)
+            return records.model_fields(self.kind)[name].get_default(call_default_factory=True)
         if self.is_tuple:
             return self.kind._field_defaults[name]
         field = self.kind.__dataclass_fields__[name]
@@ -139,7 +139,8 @@ class Shape:
         if self.runs_code:  # The constructor makes what cannot be recorded, such as a lock or the state of an ORM.
             with contextlib.suppress(Exception):
                 given = copy.deepcopy(fields)
-                record = records.unvalidated_model(self.kind, given) if self.is_model else self.construct(given)
+                is_bare = self.is_model and not self.has_relationships  # A table of SQLModel needs its constructor.
+                record = self.kind.model_construct(**given) if is_bare else self.construct(given)
         if self.is_model:
             return records.with_fields(self.bare_model({}) if record is None else record, fields)
         record = object.__new__(self.kind) if record is None else record

@@ -5,9 +5,8 @@ import typing
 from typing import Any, Callable
 
 from . import records, values
-from .comparison import records_with_data, unknown_members
+from .comparison import records_with_data, reproduces, unknown_members
 from .values import Refusal
-from .writing import to_json
 
 type Read = Callable[[Any, Any], Any]  # It gets JSON and an annotation.
 
@@ -23,13 +22,6 @@ def declared(kind: Any) -> dict[str, Any]:
 
 def has_literal(kind: Any) -> bool:
     return any(typing.get_origin(hint) is typing.Literal for hint in declared(kind).values())
-
-
-def reproduces(data: Any, value: Any) -> bool:
-    with contextlib.suppress(Exception):  # A converter may raise anything.
-        again = to_json(value)
-        return bool(again == data and type(again) is type(data))
-    return False
 
 
 def _dropped(data: Any, value: Any) -> list[str]:

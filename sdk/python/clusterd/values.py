@@ -38,7 +38,7 @@ FACTORIES: dict[str, Any] = {kind.__name__: kind for kind in (list, set, dict, i
 OWN = "own"  # The type of a part that only its pydantic model can read.
 AGAIN = "again"  # The type of a part that was not recorded, so that a replay decodes it again.
 
-_ISO_DURATION = re.compile(r"(-?)P(?:(\d+)Y)?(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+)(?:\.(\d{1,6}))?S)?)?")
+_YEARS = re.compile(r"P(\d+)Y(?:(\d+)D)?")
 
 
 class Refusal(TypeError):
@@ -57,12 +57,9 @@ class Refusal(TypeError):
 
 
 def _parse_duration(text: str) -> datetime.timedelta:
-    if not (found := _ISO_DURATION.fullmatch(text)):
-        raise ValueError("it is not a duration of ISO 8601")
-    years, days, hours, minutes, seconds = (int(each or 0) for each in found.groups()[1:6])
-    fraction = int((found[7] or "").ljust(6, "0"))
-    length = datetime.timedelta(365 * years + days, 3600 * hours + 60 * minutes + seconds, fraction)
-    return -length if found[1] else length
+    """Pydantic writes 365 days as a year, which msgspec does not read."""
+    in_days = _YEARS.sub(lambda found: f"P{365 * int(found[1]) + int(found[2] or 0)}D", text)
+    return msgspec.convert(in_days, datetime.timedelta)
 
 
 def _parse_uuid(text: str) -> uuid.UUID:

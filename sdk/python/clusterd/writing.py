@@ -34,7 +34,7 @@ NAMED_MEMBERS = 32  # The cluster may add defaults to an object, so a small one 
 ROW_ADVICE = "send its key, or a model of the fields that you need"
 _TEXT_NAMES = {kind: kind.__name__.lower() for kind in TEXTS}
 _UNAMBIGUOUS = {kind: name for kind, name in _TEXT_NAMES.items() if kind is not bytes}
-_HARMLESS = ATOMS - {float} | _UNAMBIGUOUS.keys()  # A model's JSON can lose nothing of their values.
+_HARMLESS = records.NO_FLOATS | _UNAMBIGUOUS.keys()  # A model's JSON can lose nothing of their values.
 
 
 class Loss(Refusal):
@@ -70,7 +70,7 @@ class Writer:
         self.nodes: list[dict[str, Any]] = []
         self.classes: dict[str, type] = {}
         self.records: list[tuple[Any, Any, Type]] = []  # The outermost ones, with their JSON and their type.
-        self.restored: set[int] = set()  # The ids of the models that pydantic has checked instead.
+        self.restored: set[int] = set()  # The ids of the records that are known to arrive equal as their own class.
         self._checks, self._opaque = checks, opaque
         self._indexes: dict[Any, int] = {}
         self._members: dict[int, Written] = {}  # Those of enums, by their ids.
@@ -160,7 +160,7 @@ class Writer:
             return self._items(value, "frozenset")
         if isinstance(value, (int, float)):
             return self.write(int(value) if isinstance(value, int) else float(value))
-        if records.is_secret(value):
+        if records.is_secret(type(value)):
             raise Refusal(secret_loss().text)
         if hasattr(type(value), "__fields_set__"):
             raise Refusal(f": {type(value).__qualname__} is a model of pydantic 1; use pydantic 2")
@@ -328,11 +328,11 @@ class Writer:
     def _record_node(self, shape: Shape, members: dict[str, Type], **more: Any) -> dict[str, Any]:
         more["unset"] = [name for name in shape.fields if name in more["unset"]]
         node = {"is": "record", "class": self._name(shape.kind), "members": members}
-        return {**node, **{name: each for name, each in more.items() if each}}
+        return node | {name: each for name, each in more.items() if each}
 
     def _model(self, given: Any) -> Written:
         self._load(given)
-        model = scalars.without_missing(given)
+        model = scalars.with_builtins(given, only_missing=True)
         try:
             text = records.model_text(model)
         except (TypeError, ValueError):
@@ -357,9 +357,9 @@ class Writer:
                     continue
                 if kind is float and not math.isfinite(part):
                     self._lose(Loss(f" is {part}, which is not a JSON number"))
-                elif records.is_secret(part) and (parts is None or key not in shape.serialized):
+                elif records.is_secret(kind) and (parts is None or key not in shape.serialized):
                     self._lose(secret_loss())
-                elif kind is not float and not converter_for(kind):
+                elif _method(kind) not in ("_float", "_converted", "_enum_member"):
                     self._load(list(part) if isinstance(part, (set, frozenset)) else part)
             except Refusal as refusal:
                 raise refusal.within(f"[{key}]" if parts is None else f".{key}")
@@ -487,10 +487,9 @@ class ExactWriter(Writer):
         """A field that a model must never write is lost, unless it has its default."""
         fields = self._fields(record, shape)
         for name in [each for each in shape.excluded if each in fields]:
-            if not shape.is_required(name) and _is_alike(fields[name], shape.default(name)):
-                del fields[name]
-            else:
-                fields[name] = _Excluded()
+            part, fields[name] = fields[name], object()  # It has no JSON form, so `_unwritable` decides.
+            if not shape.is_required(name) and part == (default := shape.default(name)) and repr(part) == repr(default):
+                del fields[name]  # Equality alone would take 1 for True, and may ignore the class.
         return fields
 
     def _unwritable(self, record: Any, name: str, refusal: Refusal) -> Written:
@@ -514,15 +513,6 @@ class ExactWriter(Writer):
             with contextlib.suppress(Refusal, RecursionError):  # Such as a lock, which the record creates itself.
                 found[name] = list(self.write(part))
         return found
-
-
-def _is_alike(one: Any, other: Any) -> bool:
-    """Equality alone takes 1 for True, and may ignore the class."""
-    return bool(one == other) and repr(one) == repr(other)
-
-
-class _Excluded:
-    """Stands for the value of a field that must not be written."""
 
 
 @functools.lru_cache(maxsize=1024)

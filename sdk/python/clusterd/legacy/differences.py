@@ -69,13 +69,14 @@ def _lost(matches: list[Match]) -> Iterator[tuple[Any, str]]:
     """Yields each member that no field has read, with its record."""
     for _, record, names, _ in unknown_members(matches):
         for name in names:
-            if name not in records.parts_of(record) and not records.reads_path(type(record), name):
+            read = records.members_read(type(record)) if records.is_model(type(record)) else None
+            if name not in records.parts_of(record) and name not in (read or ()):
                 yield record, name
 
 
 def _absent(matches: list[Match]) -> Iterator[tuple[Path, Any, str, Any]]:
     """Yields each field for which the data has no member: the path and class of its record, its name, and its value."""
-    for _, path, record, given, fields, _, _ in matches:
+    for path, record, given, fields, _, _ in matches:
         kind = record.__class__
         for name, part in records.parts_of(record).items() if records.is_record(record) else ():
             if given.keys().isdisjoint(fields.get(name, ())):
@@ -130,7 +131,7 @@ def lost_field(
     old = {(tuple(path), name) for path, name, _ in filled}
     new_defaults: list[tuple[Any, str, Any]] = []
     old_defaults, migrated = [], set()
-    for _, path, record, given, fields, _, _ in matches if former or gone else ():
+    for path, record, given, fields, _, _ in matches if former or gone else ():
         kind = record.__class__
         for name, part in records.parts_of(record).items() if records.is_record(record) else ():
             is_sent = not given.keys().isdisjoint(fields.get(name, [name]))
@@ -164,7 +165,7 @@ def changed_values(matches: list[Match], first: Callable[[Any, str, Any], Any]) 
 
     `first` gives that earlier value, from the class of the record, the name of the field, and the field's data.
     """
-    for _, _, record, given, fields, _, _ in matches:
+    for _, record, given, fields, _, _ in matches:
         kind = record.__class__
         for name, part in records.parts_of(record).items() if records.is_record(record) else ():
             sent = [given[key] for key in fields.get(name, ()) if key in given]
@@ -214,7 +215,8 @@ def new_fields(
         if (path, name) in old:
             continue
         # A tagged row also lacks a required column that the program has never set.
-        if part is None and not is_tagged and records.is_required(kind, name) and not is_old(path, name):
+        is_required = (field := records.field_of(kind, name)) is not None and field.is_required()
+        if part is None and not is_tagged and is_required and not is_old(path, name):
             yield Difference(f"{kind.__name__}.{name} is required, but was not recorded, and reads as None", False)
         if again is None:
             again = NOTHING
@@ -255,7 +257,7 @@ def kept_differences(matches: list[Match], decode: Callable[[], Any]) -> Iterato
     `decode` gives what the present types make of the input. It is called only if a field does not have its type.
     """
     fresh = None
-    for _, path, record, given, fields, _, _ in matches:
+    for path, record, given, fields, _, _ in matches:
         hints = _declared(kind := record.__class__)
         for name, part in records.parts_of(record).items() if records.is_record(record) else ():
             if _has_type(part, hints.get(name, Any)):

@@ -6,9 +6,10 @@ from typing import Any, Collection, Mapping
 
 from ..errors import Error
 from ..records import (
-    DECORATORS, TAG, UNREADABLE, _annotations, _has_descriptor, _has_hooks, _is_decorated, _is_record,
+    DECORATORS, TAG, UNREADABLE, _annotations, _has_descriptor, _has_hooks, _is_decorated,
     given_fields, is_model, may_skip_validation, model_fields, names_in_json, validates,
 )
+from ..values import is_record_class
 
 
 class _Incomplete(dict[str, Any]):
@@ -27,7 +28,7 @@ def listed_fields(kind: Any, data: Mapping[str, Any]) -> list[str]:
     listed = data.get(UNREADABLE)
     if type(listed) is not list:
         return []
-    known = names_in_json(kind) if _is_record(kind) else {name: [name] for name in getattr(kind, "_fields", ())}
+    known = names_in_json(kind) if is_record_class(kind) else {}
     return [
         name for name, keys in known.items()
         if any(key in listed for key in keys) and not any(key in data for key in keys)

@@ -89,7 +89,7 @@ def _convert(value: Any, tagged: int) -> tuple[str, Any]:
     if isinstance(value, enum.Enum):
         return class_name(kind, tagged), to_json(value.value, tagged)
     if is_model(kind):
-        value = scalars.without_missing(value)
+        value = scalars.with_builtins(value, only_missing=True)
         try:
             data = _dump(value)
         except (TypeError, ValueError):
