@@ -305,7 +305,7 @@ static void start(struct monitor *monitor)
 		execute(monitor, init);
 	/* The command's pipes must end when the command closes them. */
 	close_range(0, STDERR_FILENO, 0);
-	if (monitor->bundle != NULL && isolated->request.is_task)
+	if (isolated->request.image.size != 0 && isolated->request.is_task)
 		first_environment_keep(isolated);
 	close(init);
 	for (int i = 0; i < INIT_DESCRIPTORS; i++)

@@ -16,7 +16,7 @@ workflow Order() -> () { Pay() }
 workflow Large() -> () { Sized() }
 workflow Noise() -> () { Chat() }
 job broken { exec = ["sh", "-c", "echo cannot work; exit 1"]  retries = 0 }
-job fine { exec = ["echo", "hello"] }
+job fine { exec = ["true"] }
 """
 
 
@@ -62,6 +62,15 @@ class JobFiles(FileTest):
         self.assertEqual(self.tree(results), {"0/deep/answer": "42\n", "0.stderr": "note\n", "3/late": "edited",
                                               "1.stdout": "first\n" + "x" * (35 << 20)})
         self.assertEqual([path.name for path in ended.glob("*/work/*")], ["late"])
+
+        (self.root / "big.flow").write_text(
+            'job big { nodes = "agent"  exec = ["sh", "-c", "echo first | tee scratch; head -c 35M /dev/zero"] }')
+        self.run_ok("job", "run", self.root / "big.flow", "--wait")
+        until(lambda: len(list(ended.glob("*/hold"))) == 2)
+        self.assertEqual(list(ended.glob("*/work/scratch")), [])
+        self.run_ok("job", "files", "big", self.root / "big", "--delete")
+        self.assertEqual(self.tree(self.root / "big"), {"0.stdout": "first\n" + "\0" * (35 << 20)})
+        self.assertEqual(len(list(ended.glob("*/hold"))), 1)
 
         self.run_ok("setting", "set", "retention", "1s")
         until(lambda: not list(ended.iterdir()))

@@ -123,10 +123,11 @@ class Logs(NodeTest):
     def test_short_tasks_and_forgotten_ones_are_warned_of(self) -> None:
         node = self.start("forgetful", "--log-kept-count", "1")
         node.await_ready()
-        (self.root / "short.flow").write_text('job short { exec = ["echo", "hello"] }')
+        (self.root / "short.flow").write_text("""job short { exec = ["echo", "hello"] }
+            process Short() -> () { job = short }  workflow Main() -> () { Short() }""")
 
         def run_short() -> None:
-            self.assertEqual(node.ctl("job", "run", str(self.root / "short.flow"), "--wait").returncode, 0)
+            self.assertEqual(node.ctl("run", str(self.root / "short.flow")).returncode, 0)
 
         for _ in range(8):
             run_short()

@@ -137,8 +137,10 @@ class Pools(NodeTest):
         for name, count in ("report", 1), ("array", 6), ("array", 7):
             node = self.start("logs", "--log-kept-count", "4")
             until(lambda: node.ctl("status", "--wait").returncode == 0)
-            (self.root / "job.flow").write_text(f'job {name} {{ count = {count}  exec = ["echo", "hello"] }}')
-            self.assertEqual(node.ctl("job", "run", str(self.root / "job.flow"), "--wait").returncode, 0)
+            (self.root / "job.flow").write_text(f"""job {name} {{ exec = ["echo", "hello"] }}
+                process Step() -> () {{ job = {name} }}  workflow Main() -> () {{ Step() }}""")
+            for _ in range(count):
+                self.assertEqual(node.ctl("run", str(self.root / "job.flow")).returncode, 0)
             until(lambda: name == "report" or "ended tasks" in node.ctl("logs", "array").stderr)
             self.assertIn("hello", node.ctl("logs", "report").stdout)
             stop(node)

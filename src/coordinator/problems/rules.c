@@ -313,7 +313,7 @@ static void rule_disks(struct problem_list *list, const struct node_facts *node)
 		            node->refuses ? 0 : (int)user.size, user.data);
 	if (node->job_files.size != 0 && json_check(node->job_files, NULL) == 0)
 		problem_add(list, PROBLEM_JOB_FILES_LARGE, node->name,
-		            "the files and output of submitted jobs take %lld MiB, a tenth of the disk or more; "
+		            "the files and output of batch jobs take %lld MiB, a tenth of the disk or more; "
 		            "job %lld has %lld MiB",
 		            json_number(json_at(node->job_files, 0)), json_number(json_at(node->job_files, 1)),
 		            json_number(json_at(node->job_files, 2)))

@@ -2,6 +2,7 @@
 
 #include "base/arena.h"
 #include "base/memory.h"
+#include "executor/calls/variables.h"
 #include "executor/tasks/task_personal.h"
 #include "os/file.h"
 #include "process/child.h"
@@ -42,7 +43,8 @@ struct guest {
 	struct child *child;
 	struct pool_claim claim; /* An attached task has none, and neither has a step within its task's allowance. */
 	uint64_t allocation; /* not 0: the command is this task itself, and there is no child */
-	uint64_t step_of;    /* If this is not 0, the command is a step of this personal task. */
+	uint64_t beside;     /* Otherwise the command runs beside this task, and ends with it. */
+	bool is_step;        /* The command is a step of that personal task. */
 	struct stream *input; /* NULL: it is closed */
 	uint64_t input_taken;
 	bool input_ended;
@@ -206,7 +208,7 @@ static void answer(const struct guest *guest, uint64_t connection, uint32_t stre
 
 /* --- beginning ----------------------------------------------------------------------------------------------------- */
 
-/* The environment that the task was begun with, "NAME=value" each. */
+/* If the node has not kept the environment of a task, this takes what the task's process has left of it. */
 static int read_environment(int pid, struct arena *arena, const char *const **ret_env, struct error *error)
 {
 	char path[64];
@@ -271,23 +273,6 @@ static const char *const *words_of(const Clusterd__Wire__ExecOptions *body, cons
 	return words;
 }
 
-/* `variable` is NAME=value, or just NAME to remove it. */
-static const char *const *with_variable(const char *const *env, const char *variable, struct arena *arena)
-{
-	size_t size = strcspn(variable, "=");
-	size_t count = 0;
-	while (env[count] != NULL)
-		count++;
-	const char **changed = arena_alloc(arena, (count + 2) * sizeof *changed);
-	changed[0] = variable;
-	for (count = variable[size] == '='; *env != NULL; env++) {
-		if (strncmp(*env, variable, size) != 0 || (*env)[size] != '=')
-			changed[count++] = *env;
-	}
-	changed[count] = NULL;
-	return changed;
-}
-
 /* Without HOME, the command gets that of its own user. */
 static const char *const *environment_of(const char *const *env, const Clusterd__Wire__ExecOptions *command,
                                          const Clusterd__Wire__ExecTerminal *terminal, struct arena *arena)
@@ -295,12 +280,12 @@ static const char *const *environment_of(const char *const *env, const Clusterd_
 	if (terminal != NULL) {
 		char *variable = arena_alloc(arena, sizeof "TERM=" + strlen(terminal->name));
 		sprintf(variable, "TERM=%s", terminal->name);
-		env = with_variable(env, variable, arena);
+		env = variables_with(env, variable, arena);
 	}
 	if (command->user[0] != '\0')
-		env = with_variable(env, "HOME", arena);
+		env = variables_with(env, "HOME", arena);
 	for (size_t i = 0; i < command->n_env; i++)
-		env = with_variable(env, command->env[i], arena);
+		env = variables_with(env, command->env[i], arena);
 	return env;
 }
 
@@ -339,9 +324,7 @@ static int start(struct guest *guest, const Clusterd__Wire__BeginExec *body, con
 	if (code == 0)
 		code = allocations_adjust_isolation(guests->allocations, slice_of(command->user),
 		                                    slice_of(command->directory), &isolation, error);
-	if (code == 0 && isolation.person.is_set)
-		env = allocations_personal_environment(guests->allocations, body->allocation, &arena);
-	else if (code == 0)
+	if (code == 0 && (env = allocations_environment(guests->allocations, body->allocation, &arena)) == NULL)
 		code = read_environment(isolation.sandbox ? isolation_sandbox_command(pid) : pid, &arena, &env, error);
 	if (code == 0) {
 		snprintf(work, sizeof work, "%s/work", directory);
@@ -381,7 +364,7 @@ static const char *person_of(const Clusterd__Wire__Request *request)
 /* All clients of another node share one connection, so the connection alone does not tell people apart. */
 static bool is_own_session(const struct guest *guest, uint64_t connection, const Clusterd__Wire__Request *request)
 {
-	return (guest->connection == connection || guest->step_of != 0) &&
+	return (guest->connection == connection || guest->is_step) &&
 	       strcmp(guest->person, person_of(request)) == 0;
 }
 
@@ -390,7 +373,7 @@ static bool allows_step(const struct guests *guests, uint64_t allocation)
 {
 	uint32_t count = 0;
 	for (const struct guest *guest = guests->all; guest != NULL; guest = guest->hh.next)
-		count += guest->step_of == allocation && guest->claim.account == NULL;
+		count += guest->is_step && guest->beside == allocation && guest->claim.account == NULL;
 	return count < GUEST_STEPS_PER_CPU * allocations_personal_cpus(guests->allocations, allocation);
 }
 
@@ -463,7 +446,8 @@ static void begin(struct guests *guests, uint64_t connection, uint32_t stream, c
 	}
 	guest = guest_create(guests, body->exec, connection, 0);
 	guest->claim = claim;
-	guest->step_of = is_step ? body->allocation : 0;
+	guest->beside = body->allocation;
+	guest->is_step = is_step;
 	snprintf(guest->person, sizeof guest->person, "%s", person_of(request));
 	if (start(guest, body, command, &error) == 0) {
 		answer(guest, connection, stream);
@@ -550,7 +534,7 @@ void guests_closed(struct guests *guests, uint64_t connection)
 	if (is_node(connection))
 		return;
 	HASH_ITER (hh, guests->all, guest, next) {
-		if (guest->connection == connection && guest->allocation == 0 && guest->step_of == 0)
+		if (guest->connection == connection && guest->allocation == 0 && !guest->is_step)
 			guest_destroy(guest);
 	}
 }
@@ -564,12 +548,11 @@ static void on_sweep(void *context)
 	HASH_ITER (hh, guests->all, guest, next) {
 		bool abandoned = guest->allocation != 0 && now - guest->heard >= GUEST_KEPT_MS &&
 		                 allocations_has_ended(guests->allocations, guest->allocation);
-		bool is_idle = guest->step_of != 0 ? now - guest->heard >= GUEST_STEP_IDLE_MS
-		                                   : is_node(guest->connection) && now - guest->heard >= GUEST_IDLE_MS;
+		bool is_idle = guest->is_step ? now - guest->heard >= GUEST_STEP_IDLE_MS
+		                              : is_node(guest->connection) && now - guest->heard >= GUEST_IDLE_MS;
 		if (abandoned || is_idle)
 			guest_destroy(guest);
-		else if (guest->step_of != 0 && !guest->exited &&
-		         allocations_has_ended(guests->allocations, guest->step_of))
+		else if (guest->child != NULL && !guest->exited && allocations_has_ended(guests->allocations, guest->beside))
 			child_kill(guest->child);
 	}
 	if (guests->all != NULL)

@@ -197,7 +197,7 @@ static void describe_ended_tasks(struct survey *survey)
 	if (2 * survey->kept.bytes < survey->largest)
 		describe(survey, "allocations/ended/ in the data directory", "add space");
 	else
-		describe(survey, "the files and output of submitted jobs",
+		describe(survey, "the files and output of batch jobs",
 		         format(survey, "use `clusterctl job files %" PRIu64 " job-%" PRIu64 " --delete`", job, job));
 }
 

@@ -4,11 +4,9 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
-#define OWN_VARIABLES 11
+#define OWN_VARIABLES 13
 #define IDEMPOTENCY_KEY_SIZE 32
-#define DEFAULT_PATH "/usr/local/bin:/usr/bin:/bin"
 
 /* The SDKs derive the same key. Users store it, so the formula must never change. */
 static void set_idempotency_key(struct variables *variables, const struct environment *environment)
@@ -27,11 +25,8 @@ static void set_idempotency_key(struct variables *variables, const struct enviro
 
 void command_line_set_variables(struct variables *variables, const struct environment *environment)
 {
-	const char *path = getenv("PATH");
-	if (!environment->in_image) {
-		variables_set(variables, SLICE("PATH"), slice_of(path != NULL ? path : DEFAULT_PATH));
-		variables_set(variables, SLICE("HOME"), slice_of(environment->home));
-	}
+	if (!environment->in_image)
+		variables_set_host(variables, environment->home, environment->switches_user);
 	if (environment->key != NULL) {
 		variables_set_number(variables, "CLUSTERD_INSTANCE", environment->key->instance);
 		variables_set_number(variables, "CLUSTERD_CALL", environment->key->ref);

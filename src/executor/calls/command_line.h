@@ -17,6 +17,7 @@ struct environment {
 	const char *traceparent; /* empty: none */
 	const char *lineage;     /* of the cluster; NULL: unknown */
 	bool hides_gpus;         /* The node has GPUs, which CUDA must not offer to work that has not reserved them. */
+	bool switches_user;
 };
 
 struct variables;

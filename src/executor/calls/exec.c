@@ -289,7 +289,8 @@ static int execute(struct exec_call *call, struct error *error)
 		const struct environment environment = {call->call.directory, executor->node_name, call->call.process->name,
 		                                        &call->call.key, env, settings->env_count,
 		                                        settings->isolation.image.name.size != 0, call->traceparent,
-		                                        executor->lineage, executor->options.has_gpus};
+		                                        executor->lineage, executor->options.has_gpus,
+		                                        isolation != NULL && isolation->user.size != 0};
 		options.env = command_line_environment(&environment, &arena);
 	}
 	if (result == 0 && settings->prepare.size != 0)

@@ -457,7 +457,8 @@ static int execute(struct pool_child *child, struct error *error)
 		const char *directory = directory_of(child);
 		const struct environment environment = {directory, executor->node_name, slice_of(pool->name), NULL,
 		                                        settings->env, settings->env_count, settings->isolation.image.name.size != 0, "",
-		                                        NULL, executor->options.has_gpus};
+		                                        NULL, executor->options.has_gpus,
+		                                        isolation != NULL && isolation->user.size != 0};
 		struct child_options options = {
 			.argv = pool->words,
 			.isolation = isolation,

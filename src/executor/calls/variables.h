@@ -17,5 +17,9 @@ struct variables {
 /* A later one of the same name replaces an earlier one. The list has room. */
 void variables_set(struct variables *variables, struct slice name, struct slice value);
 void variables_set_number(struct variables *variables, const char *name, uint64_t number);
+/* Sets what work without an image expects. If the work switches its user, the runner adds USER and LOGNAME. */
+void variables_set_host(struct variables *variables, const char *home, bool switches_user);
+/* Returns a copy of `env` that begins with `variable`, which is NAME=value. Just NAME removes that variable. */
+const char *const *variables_with(const char *const *env, const char *variable, struct arena *arena);
 
 #endif

@@ -126,6 +126,8 @@ int allocations_find_process(const struct allocations *allocations, uint64_t id,
  * ERR_DENIED, ERR_CONFLICT: no command may run there. */
 int allocations_find_isolation(const struct allocations *allocations, uint64_t id, struct arena *arena,
                                struct isolation_request *ret_request, struct error *error);
+/* Returns the environment of such a command, or NULL if the node has not kept that of the task. */
+const char *const *allocations_environment(struct allocations *allocations, uint64_t id, struct arena *arena);
 /* Gives such a request another user or working directory, where these are not empty. ERR_INVALID, ERR_DENIED. */
 int allocations_adjust_isolation(const struct allocations *allocations, struct slice user,
                                  struct slice directory, struct isolation_request *request, struct error *error);

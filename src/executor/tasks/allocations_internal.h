@@ -35,8 +35,7 @@ bool task_record_load(struct task *task); /* false: the file is missing or damag
 /* Replaces a file of the directory atomically. As task_files_make_work. */
 int task_write_file(const char *directory, const char *name, struct slice text, struct error *error);
 /* "NAME=value", NULL at the end, in the arena. */
-const char **task_environment(const struct allocations_options *options, const Clusterd__Wire__TaskOrder *order,
-                              const char *home, struct arena *arena);
+const char **task_environment(const struct task *task, const char *home, struct arena *arena);
 bool task_asks_for_dns(const Clusterd__Wire__TaskOrder *order);
 const char *const *task_words(const ProtobufCBinaryData *words, size_t count, struct arena *arena);
 
@@ -117,7 +116,7 @@ int task_ids_check_sandbox(const Clusterd__Wire__TaskOrder *order, const struct 
 
 /* Fills in the record. ERR_DENIED: the node's policy forbids the task. Other errors as task_files_make_work. */
 int task_isolation_plan(struct task *task, struct error *error);
-/* Add the isolation request and the token to the task's command, and to its health check. */
+/* Add the isolation request and the token to the task's command, and to its health check, which also gets its environment. */
 void task_isolate(const struct task *task, struct supervised_options *options,
                   struct arena *arena);
 void task_isolate_check(const struct task *task, struct child_options *options, struct arena *arena);
@@ -130,8 +129,7 @@ void task_token_announce(const struct task *task, bool valid);
 
 #define TASK_TIMEOUT_REASON "timeout" /* for task_stop_because */
 struct variables;
-void task_step_set_variables(struct variables *variables, const struct allocations_options *options,
-                             const Clusterd__Wire__TaskOrder *order, const char *home);
+void task_step_set_variables(struct variables *variables, const struct task *task, const char *home);
 /* Adds the isolation, the standard input and the prepared environment to the command. ERR_IO. */
 int task_step_describe(const struct task *task, struct supervised_options *options, struct arena *arena,
                        struct error *error);
@@ -146,6 +144,7 @@ enum task_outcome task_step_failure(const struct task *task, struct buffer *ret_
 int task_personal_prepare(struct task *task, const char *work, struct supervised_options *how, struct arena *arena,
                           struct error *error);
 int task_personal_beside(const struct task *task, struct isolation_request *ret_request, struct error *error);
+const char *const *task_personal_environment(const struct task *task, struct arena *arena);
 /* The other functions do nothing for a task that is not personal. */
 void task_personal_load(struct task *task);       /* This follows task_record_load. */
 void task_personal_save(const struct task *task); /* This encrypts the input with the current key. */
@@ -170,6 +169,7 @@ const char *const *task_command(const struct task *task, struct arena *arena);
 int task_prepare_install(const struct task *task, struct error *error);
 void task_prepare_describe(const struct task *task,
                            struct isolation_request *request, struct arena *arena);
+const char *task_prepared_path(const struct task *task, struct arena *arena); /* as a task with `prepare` sees it */
 /* Deletes the environments of processes that are no longer used. It does so at most once in PREPARED_CHECK_MS. */
 void task_prepared_prune(struct allocations *allocations);
 
@@ -307,7 +307,7 @@ void task_call_log_end(const struct task *task);
 
 /* ---- task_results.c ---- */
 
-bool task_is_submitted(const struct task *task); /* its output is not rotated, and its working files are kept */
+bool task_keeps_output(const struct task *task); /* Its output is not rotated, and lasts as long as its job. */
 /* Deletes what is not worth keeping of a task that has ended, and says how long the rest is needed. */
 struct retention_hold task_results_settle(const struct task *task);
 

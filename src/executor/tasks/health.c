@@ -165,11 +165,8 @@ static void look_by_command(struct health *health)
 	struct arena arena = {0};
 	struct error error;
 	char *work = mem_format("%s/work", health->task->directory);
-	const Clusterd__Wire__TaskRecord *record = &health->task->record;
-	struct child_options options = {.argv = task_words(check->exec, check->n_exec, &arena),
-	                                .env = task_words(record->check_env, record->n_check_env, &arena), .directory = work};
+	struct child_options options = {.argv = task_words(check->exec, check->n_exec, &arena), .directory = work};
 	task_isolate_check(health->task, &options, &arena);
-	options.env = secret_values_environment(health->task->secrets, options.env, &arena);
 	options.no_core_dumps = health->task->secrets != NULL;
 	health->late = false;
 	int code = piped_start(health->loop, health->task->allocations->runners, &options, COMPLAINTS_MAX, &handler, health,

@@ -32,7 +32,7 @@ enum hold_kind {
 	HOLD_NONE,
 	HOLD_STEP_FAILURE, /* Of the limits, only the total size applies to the log of a failure. */
 	HOLD_TASK_FAILURE,
-	HOLD_RESULTS, /* No limit applies to the output and the working files of a submitted job. */
+	HOLD_RESULTS, /* No limit applies to the output of a batch job, or to the working files of a submitted one. */
 };
 
 /* A hold lasts while its owner exists, and while the directory is that of the last attempt. */
@@ -66,7 +66,7 @@ const struct held_directory *retention_find_results(const struct retention *rete
 /* These two ignore a directory without HOLD_RESULTS. */
 void retention_set_size(struct retention *retention, uint64_t id, uint64_t bytes);
 void retention_delete_results(struct retention *retention, uint64_t id);
-/* The output of a submitted job is not rotated. This returns the bytes of those files in a task's directory that are
+/* The output of a batch job is not rotated. This returns the bytes of those files in a task's directory that are
  * larger than a rotated log, and with `deletes` it deletes them. */
 uint64_t retention_large_output(const char *directory, bool deletes);
 /* From now on, `removed` is called for each directory that is deleted. */

@@ -8,10 +8,8 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 
-#define DEFAULT_PATH "/usr/local/bin:/usr/bin:/bin"
 #define OWN_VARIABLES 64 /* more than task_environment sets by name */
 
 /* Not synced: after a power cut nothing runs any more, and what is not whole is as if it had never come. */
@@ -76,15 +74,12 @@ bool task_asks_for_dns(const Clusterd__Wire__TaskOrder *order)
 }
 
 static void set_task_variables(struct variables *variables, const struct allocations_options *options,
-                               const Clusterd__Wire__TaskOrder *order, const char *home)
+                               const Clusterd__Wire__TaskOrder *order, const char *home, bool switches_user)
 {
-	const char *path = getenv("PATH");
 	struct buffer hosts = BUFFER_EMPTY;
 	char url[sizeof "http://127.0.0.1:65535"];
-	if (order->isolation->image.len == 0) {
-		variables_set(variables, SLICE("PATH"), slice_of(path != NULL ? path : DEFAULT_PATH));
-		variables_set(variables, SLICE("HOME"), slice_of(home));
-	}
+	if (order->isolation->image.len == 0)
+		variables_set_host(variables, home, switches_user);
 	variables_set_number(variables, "CLUSTERD_JOB", order->job);
 	variables_set(variables, SLICE("CLUSTERD_JOB_NAME"), name_short(to_slice(order->job_name)));
 	if (name_prefix(to_slice(order->job_name)).size != 0)
@@ -115,15 +110,16 @@ static void set_task_variables(struct variables *variables, const struct allocat
 	variables_set(variables, SLICE("CLUSTERD_SOCKET"), slice_of(options->socket));
 }
 
-const char **task_environment(const struct allocations_options *options, const Clusterd__Wire__TaskOrder *order,
-                              const char *home, struct arena *arena)
+const char **task_environment(const struct task *task, const char *home, struct arena *arena)
 {
+	const struct allocations_options *options = &task->allocations->options;
+	const Clusterd__Wire__TaskOrder *order = task->order;
 	size_t most = OWN_VARIABLES + order->n_ports + order->n_env + (order->resources.len != 0 ? RESOURCE_IDS_MAX : 0);
 	struct variables variables = {.arena = arena, .list = arena_alloc(arena, (most + 1) * sizeof(char *))};
 	if (order->call->is_step)
-		task_step_set_variables(&variables, options, order, home);
+		task_step_set_variables(&variables, task, home);
 	else
-		set_task_variables(&variables, options, order, home);
+		set_task_variables(&variables, options, order, home, task->record.user.len != 0);
 	if (order->cpu != 0) /* Programs take a whole number of threads. */
 		variables_set_number(&variables, "CLUSTERD_CPUS", (order->cpu + 999) / 1000);
 	if (order->memory != 0)

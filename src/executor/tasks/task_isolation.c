@@ -4,11 +4,14 @@
  * of its job's `access`. The token is derived from the allocation's id and a random key in the directory of allocations, so it
  * survives a restart of the daemon and does not depend on the cluster secret. */
 #include "base/memory.h"
+#include "executor/calls/variables.h"
 #include "executor/files/file_io.h"
 #include "executor/tasks/allocations_internal.h"
 #include "executor/tasks/start_check.h"
 #include "os/log.h"
+#include "process/strays.h"
 #include "sandbox/check.h"
+#include "sandbox/words.h"
 #include "wire/crypto/cipher.h"
 
 #include "base/hex.h"
@@ -381,10 +384,31 @@ static struct isolation_request request_beside(const struct task *task, struct a
 	return request;
 }
 
+static const char *const *environment_beside(const struct task *task, bool uses_token, struct arena *arena)
+{
+	const char *const *env = task_words(task->record.check_env, task->record.n_check_env, arena);
+	return secret_values_environment(task->secrets, uses_token ? with_token(env, task->token, arena) : env, arena);
+}
+
+const char *const *allocations_environment(struct allocations *allocations, uint64_t id, struct arena *arena)
+{
+	const struct task *task = task_find(allocations, id);
+	if (task->personal != NULL)
+		return task_personal_environment(task, arena);
+	if (task->record.n_check_env == 0 || task->secrets_lost)
+		return NULL;
+	const char *const *env = environment_beside(task, task->token != NULL, arena);
+	if (task->order->prepare.len != 0)
+		env = variables_with(env, text_format(arena, "HOME=%s/files", task_prepared_path(task, arena)), arena);
+	char *mark = strays_mark(task->directory);
+	env = variables_with(env, arena_string(arena, slice_of(mark)), arena);
+	mem_free(mark);
+	return env;
+}
+
 void task_isolate_check(const struct task *task, struct child_options *options, struct arena *arena)
 {
-	if (task_is_isolated(task) || task->order->access != ACCESS_UNSET)
-		options->env = with_token(options->env, task->token, arena);
+	options->env = environment_beside(task, task_is_isolated(task) || task->order->access != ACCESS_UNSET, arena);
 	if (!task_is_isolated(task))
 		return;
 	struct isolation_request *request = arena_alloc(arena, sizeof *request);

@@ -38,7 +38,7 @@ static int take_image_check(struct task *task, Clusterd__Wire__TaskCheck *check,
 	return 0;
 }
 
-/* A check that is a command gets the environment that the task has started with. */
+/* Checks and `exec` get the environment that the task has started with. */
 static void keep_check_env(struct task *task, const char *const *env)
 {
 	size_t count = 0;
@@ -90,7 +90,7 @@ static struct supervised_options supervision_of(const struct task *task)
 		.stop_grace = (msec)task->order->stop_grace_ms,
 		.limits = task_cgroup_limits(task),
 		.deadline = task->deadline,
-		.log_size = task_is_submitted(task) ? UNROTATED_LOG_SIZE : task->allocations->options.log_size,
+		.log_size = task_keeps_output(task) ? UNROTATED_LOG_SIZE : task->allocations->options.log_size,
 		.log_files = task->allocations->options.log_files,
 	};
 }
@@ -126,8 +126,8 @@ static int execute(struct task *task, struct error *error)
 		return code;
 	struct arena arena = {0};
 	char *work = mem_format("%s/work", task->directory);
-	const char **env = task_environment(options, order, work, &arena);
-	if (task_checks_by_command(task))
+	const char **env = task_environment(task, work, &arena);
+	if (!order->call->is_step) /* The variables of a step have its arguments, which the node does not store. */
 		keep_check_env(task, env);
 	const char *stdout_path = NULL;
 	if ((code = fill_directory(task, work, error)) == 0 && order->call->outputs.len != 0)

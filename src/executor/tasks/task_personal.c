@@ -163,7 +163,7 @@ static void set_entry(struct variables *variables, const char *entry, bool descr
 static const char *const *environment_of(const struct task *task, const Clusterd__Wire__PersonalInput *input,
                                          struct arena *arena)
 {
-	const char **own = task_environment(&task->allocations->options, task->order, "", arena);
+	const char **own = task_environment(task, "", arena);
 	size_t most = count_entries(input->variables) + 8;
 	for (size_t i = 0; own[i] != NULL; i++)
 		most++;
@@ -332,10 +332,9 @@ int task_personal_beside(const struct task *task, struct isolation_request *ret_
 	return 0;
 }
 
-const char *const *allocations_personal_environment(struct allocations *allocations, uint64_t id, struct arena *arena)
+const char *const *task_personal_environment(const struct task *task, struct arena *arena)
 {
-	const struct task *task = task_find(allocations, id);
-	return task != NULL && task->personal != NULL ? entries_of(NULL, task->personal->variables, arena) : NULL;
+	return entries_of(NULL, task->personal->variables, arena);
 }
 
 int allocations_check_group(struct allocations *allocations, uint64_t id, uint64_t job, struct error *error)

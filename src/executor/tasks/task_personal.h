@@ -10,8 +10,6 @@
 int allocations_check_person(struct allocations *allocations, uint64_t id, struct slice user, struct error *error);
 /* Returns ERR_DENIED unless the allocation is a task of this job. */
 int allocations_check_group(struct allocations *allocations, uint64_t id, uint64_t job, struct error *error);
-/* Returns the environment with which a personal task has started, or NULL for any other task. The list borrows from the task. */
-const char *const *allocations_personal_environment(struct allocations *allocations, uint64_t id, struct arena *arena);
 /* Returns the whole CPUs of a personal task that runs, or 0 for any other task. */
 uint32_t allocations_personal_cpus(struct allocations *allocations, uint64_t id);
 /* Returns a task of that job which runs on this node, or 0. */

@@ -179,14 +179,18 @@ int task_prepare_install(const struct task *task, struct error *error)
 	return code != 0 ? error_prefix(error, "`prepare` needs a directory in the node's volume-dir") : 0;
 }
 
+const char *task_prepared_path(const struct task *task, struct arena *arena)
+{
+	return task->record.sandbox ? PREPARED_IN_SANDBOX : directory_of(task, arena);
+}
+
 const char *const *task_command(const struct task *task, struct arena *arena)
 {
 	const Clusterd__Wire__TaskOrder *order = task->order;
 	const char *const *words = task_words(order->argv, order->n_argv, arena);
 	if (order->prepare.len == 0)
 		return words;
-	return prepared_worker_command(task->record.sandbox ? PREPARED_IN_SANDBOX : directory_of(task, arena),
-	                               to_slice(order->prepare), words, arena);
+	return prepared_worker_command(task_prepared_path(task, arena), to_slice(order->prepare), words, arena);
 }
 
 void task_prepare_describe(const struct task *task, struct isolation_request *request, struct arena *arena)

@@ -6,6 +6,7 @@
 #include "base/json_reader.h"
 #include "base/memory.h"
 #include "os/file.h"
+#include "records/link_mask.h"
 #include "wire/message.h"
 
 #include <assert.h>
@@ -122,6 +123,11 @@ int task_record_write(const struct task *task, struct error *error)
 	Clusterd__Wire__TaskOrder part = lasting_part(task->order, &call, &personal);
 	Clusterd__Wire__TaskRecord record = task->record;
 	record.order = &part;
+	/* A link works like a password, so it is stored only for a check, which must go on after a restart. */
+	for (size_t i = 0; i < record.n_check_env && !task_checks_by_command(task); i++) {
+		if (memmem(record.check_env[i].data, record.check_env[i].len, LINK_PREFIX, strlen(LINK_PREFIX)) != NULL)
+			record.n_check_env = 0;
+	}
 	message_append(&bytes, &record.base);
 	int code = task_write_file(task->directory, "order", buffer_slice(&bytes), error);
 	buffer_finish(&bytes);

@@ -1,8 +1,10 @@
-/* Decides what the node keeps of a task that has ended. A submitted program has no place for its results but its working
- * directory and its output, so both last as long as its job. Of any other task, only the log of a failure is held. */
+/* Decides what the node keeps of a task that has ended. The output of a batch job lasts as long as the job. So does the
+ * working directory of a submitted program, which has no other place for its results. Of any other task, only the log of a
+ * failure is held. */
 #include "executor/tasks/allocations_internal.h"
 
 #include "base/memory.h"
+#include "executor/calls/workdir.h"
 #include "records/node_faults.h"
 
 #include <dirent.h>
@@ -11,9 +13,15 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-bool task_is_submitted(const struct task *task)
+static bool is_submitted(const struct task *task)
 {
 	return task->order->batch && task->order->program->path.len != 0 && task->order->call->instance == 0;
+}
+
+/* The leader lifts the limit on the output of a batch job. A personal task writes to its owner's files instead. */
+bool task_keeps_output(const struct task *task)
+{
+	return is_submitted(task) || (task->order->output_max == UINT64_MAX && task->order->personal == NULL);
 }
 
 /* The task may have replaced the directory with a symbolic link. */
@@ -62,11 +70,14 @@ static bool has_output(const struct task *task, const char *file)
 struct retention_hold task_results_settle(const struct task *task)
 {
 	const Clusterd__Wire__TaskCall *call = task->order->call;
-	if (task_is_submitted(task) &&
+	if (task_keeps_output(task) &&
 	    strncmp(task->text, TASK_FILLED_DISK_REASON, strlen(TASK_FILLED_DISK_REASON)) == 0) {
 		retention_large_output(task->directory, true);
-	} else if (task_is_submitted(task)) {
-		remove_program(task);
+	} else if (task_keeps_output(task)) {
+		if (is_submitted(task))
+			remove_program(task);
+		else
+			workdirs_remove(task->allocations->workdirs, mem_format("%s/work", task->directory));
 		if (task_directory_has_files(task->directory) || has_output(task, "stdout.0") ||
 		    has_output(task, "stderr.0"))
 			return (struct retention_hold){.kind = HOLD_RESULTS, .owner = task_job(task)};

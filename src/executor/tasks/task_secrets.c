@@ -1,7 +1,7 @@
 /* The secrets of a task. The supervisor masks the task's output by itself, with or without a daemon. The daemon needs
- * the values for three other things: a health check command gets them in its environment, a result file is masked with
- * them, and new values of a template's secrets are added to them. For such tasks it keeps them, encrypted, in the file
- * `secrets` of the task's directory, so that it has the same values after a restart. The file is encrypted again
+ * the values for three other things: health checks and `exec` get them in their environment, a result file is masked with
+ * them, and new values of a template's secrets are added to them. So it keeps them, encrypted, in the file
+ * `secrets` of the task's directory, and has the same values after a restart. The file is encrypted again
  * whenever the cluster secret changes. */
 #include "base/memory.h"
 #include "executor/files/file_io.h"
@@ -26,21 +26,11 @@ static bool is_for_templates(const char *entry)
 	return strncmp(entry, ISOLATION_TEMPLATE_SECRET, strlen(ISOLATION_TEMPLATE_SECRET)) == 0;
 }
 
-static bool needs_file(const struct task *task)
-{
-	struct arena arena = {0};
-	bool needed = task_checks_by_command(task) || task->order->output != TASK_OUTPUT_NONE;
-	for (const char *const *entry = entries_of(task, &arena); *entry != NULL; entry++)
-		needed = needed || is_for_templates(*entry);
-	arena_finish(&arena);
-	return needed;
-}
-
 int task_secrets_save(const struct task *task, struct error *error)
 {
 	const struct allocations *allocations = task->allocations;
 	struct buffer bundle = BUFFER_EMPTY;
-	if (task->secrets == NULL || !needs_file(task))
+	if (task->secrets == NULL)
 		return 0;
 	secret_values_seal(task->secrets, allocations->options.secret, (uint64_t)loop_wall(allocations->loop), &bundle);
 	int code = task_write_file(task->directory, FILE_NAME, buffer_slice(&bundle), error);

@@ -14,16 +14,16 @@
 
 #define LOGGED_MAX 65536U /* bytes from the end of stderr */
 
-void task_step_set_variables(struct variables *variables, const struct allocations_options *options,
-                             const Clusterd__Wire__TaskOrder *order, const char *home)
+void task_step_set_variables(struct variables *variables, const struct task *task, const char *home)
 {
-	const Clusterd__Wire__TaskCall *call = order->call;
+	const Clusterd__Wire__TaskCall *call = task->order->call;
 	const struct environment environment = {
 		.home = home,
-		.node = options->node_name,
+		.node = task->allocations->options.node_name,
 		.process = to_slice(call->process),
 		.key = &(struct executor_key){call->instance, call->ref, call->attempt},
-		.in_image = order->isolation->image.len != 0,
+		.in_image = task->order->isolation->image.len != 0,
+		.switches_user = task->record.user.len != 0,
 		.traceparent = arena_string(variables->arena, traceparent_accept(to_slice(call->traceparent))),
 		.lineage = call->lineage.len != 0 ? arena_string(variables->arena, to_slice(call->lineage)) : NULL,
 	};

@@ -7,7 +7,10 @@ CLUSTERD=$1 CLUSTERCTL=$2
 . "$(dirname "$0")/../lib/job_words.sh"
 
 three_nodes
-printf 'job web { type = service exec = ["sh", "-c", "echo state > here; exec sleep 1000"] env = {"GREETING": "hello"} nodes = "c" stop_grace = 1s }\n' >"$work/web.flow"
+echo hunter2-long | of a secret put word >/dev/null
+# The task discards its environment, as a server does that sets its title.
+printf 'job web { type = service exec = ["sh", "-c", "echo state > here; exec env -i sleep 1000"] env = {"GREETING": "hello"}
+	secrets = {WORD: "word"} nodes = "c" stop_grace = 1s }\n' >"$work/web.flow"
 id=$(of a job run "$work/web.flow" | awk '{ print $1 }')
 of a job wait "$id" --running || fail "a service does not run"
 alloc=$(value_of a "SELECT id FROM allocation WHERE job = $id")
@@ -16,6 +19,12 @@ until_true "a command runs in the directory of the task" eval '[ "$(there)" = st
 for node in a b c; do
 	same "asked at $node" "$(of "$node" allocation exec "$alloc" -- sh -c 'echo $GREETING $CLUSTERD_NODE $CLUSTERD_TASK' </dev/null)" "hello c 0"
 done
+kill_member c
+start c
+until_true "the task is adopted" eval '[ "$(there)" = state ]'
+same "its secrets outlast a restart of the node" "$(of a exec web sh -c 'echo $GREETING $WORD' </dev/null)" "hello hunter2-long"
+same "and are not on its disk" "$(grep -rlsa hunter2-long "$work/c")" ""
+same "the command knows its user" "$(of a exec web sh -c 'echo $USER $LOGNAME' </dev/null)" "$(of a exec web sh -c 'echo $(id -un; id -un)' </dev/null)"
 same "stdin goes there" "$(printf 'one\ntwo\n' | of b allocation exec "$alloc" -- tr a-z A-Z | tr '\n' ' ')" "ONE TWO "
 of b allocation exec "$alloc" -- sh -c 'echo out; echo err >&2; exit 7' </dev/null >"$work/out" 2>"$work/err"
 same "its exit code is passed on" $? 7
@@ -83,13 +92,21 @@ for node in c a; do
 	wait "$client" 2>/dev/null
 	until_true "it is killed when its client is, at $node" gone "$node"
 done
+rm "$work/pid.a"
+begin_at a
+kill -TERM "$client"
+wait "$client" 2>/dev/null
+same "a signal ends the client" $? 143
+begun=$SECONDS
+until_true "which ends its command first" gone a
+[ $((SECONDS - begun)) -lt 8 ] || fail "the command ran until its node had missed the client"
 begin_at b
 of a job stop "$id"
 ended() { [ "$(value_of a "SELECT state FROM job WHERE id = $id")" = stopped ]; }
 until_true "the task can be stopped meanwhile" ended
-kill -9 "$client"
-wait "$client" 2>/dev/null
-until_true "nothing is left" gone b
+until_true "the command ends with its task" gone b
+wait "$client"
+same "and its client learns that" $? 137
 of a allocation exec "$alloc" -- true </dev/null 2>"$work/err"
 same "beside a task that has ended nothing runs" $? 1
 finish

@@ -8,7 +8,7 @@ CLUSTERD=$1 CLUSTERCTL=$2
 
 out=$work/out
 arrived() { grep -qsF -e "$1" "$out"; }
-run() { ctl job dispatch shell "$1" --wait >/dev/null || fail "the task fails: $1"; }
+run() { ctl workflow wait "$(ctl workflow start Run "$1")" >/dev/null || fail "the task fails: $1"; }
 # Evaluates a Python expression over `rows`, the objects that have arrived.
 over_rows() { python3 -c "import json; rows = [json.loads(line) for line in open('$out')]; print($1)"; }
 refused() { timeout $((10 * slowness)) "$CLUSTERD" --data-dir "$data" --listen 127.0.0.1:0 "$@" 2>&1; }
@@ -19,6 +19,8 @@ has "there is one receiver" "$(refused --log-syslog "$work/socket" --log-command
 cat >"$work/logs.flow" <<'END'
 job shell { parameters = {script: Text}  exec = ["sh", "-c", script]  secrets = {KEY: "key"} }
 process Talk() -> Number { exec = ["sh", "-c", "printf \"step $KEY\" >&2; echo 7"]  secrets = {KEY: "key"} }
+process Shell(script: Text) -> () { job = shell } # The limits on logs apply to the task of a step.
+workflow Run(script: Text) -> () { Shell(script) }
 workflow Once() -> Number { Talk() }
 END
 start_node --log-command "cat >>$out"

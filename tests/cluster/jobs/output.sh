@@ -57,8 +57,11 @@ ok "more lines than there are are all"
 
 # --- rotated files are one, and what went is said
 
-job_file long 'job long { type = batch exec = ["sh", "-c", "i=0; while [ $i -lt 12 ]; do head -c 4000000 /dev/zero | tr \"\\\\0\" x; i=$((i+1)); done; echo; echo end"] }'
-id=$(run_job c long)
+job_file long 'job long { type = periodic schedule = "@every 1s" exec = ["sh", "-c", "i=0; while [ $i -lt 12 ]; do head -c 4000000 /dev/zero | tr \"\\\\0\" x; i=$((i+1)); done; echo; echo end"] }'
+schedule=$(run_job c long)
+has_run() { id=$(value_of c "SELECT id FROM job WHERE parent = $schedule ORDER BY id LIMIT 1") && [ -n "$id" ]; }
+until_true "a periodic job has a run" has_run
+of c job pause "$schedule" >/dev/null
 of c job wait "$id" || fail "a job that writes much fails"
 of a job logs "$id" >"$work/got" 2>"$work/said"
 same "what is kept of much output ends where it ended" "$(tail -n 1 "$work/got")" end

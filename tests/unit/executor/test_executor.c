@@ -1,5 +1,7 @@
 #include "executor_fixture.h"
 
+#include <pwd.h>
+
 /* ---- exec: arguments and environment ---- */
 
 static void exec_gets_arguments_as_json_on_stdin(void **state)
@@ -39,10 +41,12 @@ static void exec_has_the_documented_environment_only(void **state)
 	process.definition.settings.stdout_form = STDOUT_LINES;
 	start(1, &process);
 	wait_for(1);
+	const char *user = getpwuid(geteuid())->pw_name;
 	snprintf(expected, sizeof expected,
-	         "[\"PATH=/bin:/usr/bin\",\"HOME=%s/work/1\",\"CLUSTERD_INSTANCE=7\",\"CLUSTERD_CALL=1\","
+	         "[\"PATH=/bin:/usr/bin\",\"HOME=%s/work/1\",\"USER=%s\",\"LOGNAME=%s\","
+	         "\"CLUSTERD_INSTANCE=7\",\"CLUSTERD_CALL=1\","
 	         "\"CLUSTERD_ATTEMPT=3\",\"CLUSTERD_PROCESS=Exec\",\"CLUSTERD_NODE=node-1\",\"EXECUTOR_MARK=%s\"]",
-	         fixture.directory, fixture.mark);
+	         fixture.directory, user, user, fixture.mark);
 	assert_value(1, expected);
 }
 

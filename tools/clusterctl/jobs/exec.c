@@ -14,6 +14,7 @@
 #include <inttypes.h>
 #include <limits.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -41,6 +42,19 @@ struct session {
 	Clusterd__Wire__ExecTerminal *terminal; /* NULL: the command gets pipes */
 	msec asked; /* when anything was, last */
 };
+
+static volatile sig_atomic_t caught_signal;
+
+static void note_signal(int number)
+{
+	caught_signal = number;
+}
+
+/* A caller that has something to clean up has blocked the signals. */
+static bool is_interrupted(void)
+{
+	return caught_signal != 0 || interrupt_has_come();
+}
 
 /* What stdin has by now; never waits. */
 static void look_at_input(struct session *session)
@@ -121,7 +135,7 @@ static bool is_late(const struct session *session)
 static bool print_all(struct session *session, int descriptor, struct slice bytes)
 {
 	struct pollfd room = {.fd = descriptor, .events = POLLOUT};
-	while (bytes.size > 0 && !interrupt_has_come() && !is_late(session)) {
+	while (bytes.size > 0 && !is_interrupted() && !is_late(session)) {
 		struct reply again;
 		bool has_room = poll(&room, 1, SIGN_MS) == 1;
 		if (client_clock(session->context->client) - session->asked >= SIGN_MS && go_on(session, false, &again) == 0)
@@ -190,12 +204,36 @@ static int go_on_patiently(struct session *session, struct reply *ret_reply)
 		                          ? code != 0 && code != ERR_NOT_FOUND && code != ERR_DENIED &&
 		                                    client_clock(context->client) - since < STEP_PATIENCE_MS
 		                          : code == ERR_TIMEOUT && session->call->argc == 0;
-		if (!may_return || interrupt_has_come() || is_late(session))
+		if (!may_return || is_interrupted() || is_late(session))
 			return code;
 		if (!warned && !session->call->is_step)
 			fprintf(stderr, "warning: waiting for the task's output: %s\n", context->error.text);
 		client_idle(context->client, client_clock(context->client) + LOOK_MAX_MS);
 	}
+}
+
+/* Ends the session, which kills a command that still runs. An attached task outlives its client. Returns the exit code. */
+static int conclude(struct session *session, const Clusterd__Wire__Exec *last, bool is_printed)
+{
+	bool attaches = session->call->argc == 0;
+	bool has_ended = false;
+	struct reply reply;
+	int code = EXIT_FAILED;
+	exec_terminal_restore();
+	if (!is_printed) {
+		fprintf(stderr, "clusterctl: cannot write to the output\n");
+	} else if (!is_interrupted() && is_late(session)) {
+		fprintf(stderr, "clusterctl: timed out; the command is stopped\n");
+		code = EXIT_TIME;
+	} else if (!is_interrupted()) {
+		has_ended = true;
+		code = attaches ? EXIT_DONE : exit_code_of(last);
+	}
+	if (has_ended && session->call->ret_has_ended != NULL)
+		*session->call->ret_has_ended = true;
+	if ((has_ended || !attaches) && go_on(session, true, &reply) == 0)
+		reply_finish(&reply);
+	return code;
 }
 
 static int converse(struct session *session)
@@ -220,38 +258,12 @@ static int converse(struct session *session)
 			return report(context);
 		}
 		bool quiet = reply.payload.size == 0 && reply.response->exec->input_taken == session->input_offset;
-		if (!take_answer(session, &reply)) {
-			reply_finish(&reply);
-			exec_terminal_restore();
-			fprintf(stderr, "clusterctl: cannot write to the output\n");
-			if (session->call->is_step && go_on(session, true, &reply) == 0)
-				reply_finish(&reply);
-			return EXIT_FAILED; /* it is killed when nobody asks for it */
-		}
-		if (interrupt_has_come()) { /* the caller has blocked the signal, to clean up first */
-			reply_finish(&reply);
-			if (session->call->is_step && go_on(session, true, &reply) == 0)
-				reply_finish(&reply);
-			exec_terminal_restore();
-			return EXIT_FAILED;
-		}
-		if (is_late(session)) {
-			reply_finish(&reply);
-			exec_terminal_restore();
-			fprintf(stderr, "clusterctl: timed out; the command is stopped\n");
-			return EXIT_TIME;
-		}
-		if (reply.response->exec->ended) {
-			exec_terminal_restore();
-			if (session->call->ret_has_ended != NULL)
-				*session->call->ret_has_ended = true;
-			int ended = attaches ? EXIT_DONE : exit_code_of(reply.response->exec);
-			reply_finish(&reply);
-			if (go_on(session, true, &reply) == 0)
-				reply_finish(&reply);
-			return ended;
-		}
+		bool is_printed = take_answer(session, &reply);
+		bool is_over = !is_printed || is_interrupted() || is_late(session) || reply.response->exec->ended;
+		code = is_over ? conclude(session, reply.response->exec, is_printed) : 0;
 		reply_finish(&reply);
+		if (is_over)
+			return code;
 		wait = !quiet ? LOOK_MS : backoff_next(wait, 0, LOOK_MAX_MS);
 		if (quiet)
 			pause_for(session, wait);
@@ -272,7 +284,20 @@ int exec_run(struct context *context, const struct exec_call *call)
 		terminal.name = unconst(getenv("TERM") != NULL ? getenv("TERM") : "xterm");
 		exec_terminal_measure(&terminal);
 	}
-	return converse(&session);
+	/* A signal that would end the process waits until the session has ended. A second one does not wait. */
+	static const int numbers[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM};
+	const struct sigaction noting = {.sa_handler = note_signal, .sa_flags = (int)(SA_RESETHAND | SA_RESTART)};
+	struct sigaction before[sizeof numbers / sizeof *numbers];
+	for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
+		if (sigaction(numbers[i], NULL, &before[i]) == 0 && before[i].sa_handler == SIG_DFL)
+			sigaction(numbers[i], &noting, NULL);
+	}
+	int code = converse(&session);
+	for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+		sigaction(numbers[i], &before[i], NULL);
+	if (caught_signal != 0)
+		raise(caught_signal);
+	return code;
 }
 
 bool exec_describe(const struct arguments *arguments, struct arena *arena, struct exec_call *ret_call)

@@ -6,7 +6,7 @@
 
 /* Sets the size of the user's terminal, or 24 by 80 if there is none. */
 void exec_terminal_measure(Clusterd__Wire__ExecTerminal *terminal);
-/* These do nothing unless standard input is a terminal. A signal that ends the program also restores it. */
+/* These do nothing unless standard input is a terminal. */
 void exec_terminal_make_raw(void);
 void exec_terminal_restore(void);
 

@@ -163,7 +163,7 @@ static int prepare(struct fetch *fetch, const char *job, bool *ret_is_active)
 		return code;
 	if (row.size == 0)
 		return FAIL_WITH(EXIT_FAILED, "there is no job %s", job);
-	if (cell_number(row, 1) == 0)
+	if (cell_number(row, 1) == 0 && !fetch->deletes) /* Other batch jobs have output to free. */
 		return FAIL_WITH(EXIT_FAILED,
 		                 "job %s keeps no files; only a program does that was submitted without --here", job);
 	*ret_is_active = cell_is(row, 0, "pending") || cell_is(row, 0, "running");

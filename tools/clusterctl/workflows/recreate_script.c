@@ -18,11 +18,11 @@ static void write_environment(const struct recreation *recreation, struct arena 
 		.process = slice_of(json_keep(arena, json_get(call, "process"))),
 		.key = &(struct executor_key){recreation->instance, recreation->ref,
 	                                      (uint64_t)json_get_number(call, "attempt")},
-		.in_image = true, /* which leaves PATH and HOME to the script */
+		.in_image = true, /* which leaves PATH, HOME, USER and LOGNAME to the script */
 		.traceparent = "",
 		.lineage = json_keep(arena, json_get(call, "lineage")),
 	};
-	buffer_append_string(out, "exec env -i PATH=\"$PATH\" HOME=\"$PWD\"");
+	buffer_append_string(out, "exec env -i PATH=\"$PATH\" HOME=\"$PWD\" USER=\"$(id -un)\" LOGNAME=\"$(id -un)\"");
 	for (const char *const *variable = command_line_environment(&environment, arena); *variable != NULL;
 	     variable++) {
 		buffer_append_string(out, NEXT_LINE);
