@@ -5,12 +5,13 @@ import datetime
 import enum
 import importlib
 import inspect
+import ipaddress
 import subprocess
 import sys
 import typing
 import uuid
 from decimal import Decimal
-from typing import Annotated, Dict, List, Literal, Optional, TypedDict, Union
+from typing import Annotated, Any, Dict, List, Literal, Optional, TypedDict, Union
 
 import annotated_types
 import clusterd
@@ -20,6 +21,8 @@ import pydantic.v1
 import pytest
 from clusterd import limits
 from clusterd.definitions import definition_of
+from clusterd.json_text import parse_json
+from clusterd.sending import unpack
 from clusterd.testing import Node, Simulation
 
 Cents = Annotated[int, pydantic.Field(gt=0)]
@@ -129,6 +132,20 @@ class Color(enum.Enum):
     RED = "red"
 
 
+class Level(enum.IntEnum):
+    ADMIN = 1
+
+
+class Nested(pydantic.BaseModel):
+    first: int = pydantic.Field(validation_alias=pydantic.AliasPath("all", 0))
+
+
+class Embedded(pydantic.BaseModel):
+    numbers: pydantic.Json[list[int]]
+
+
+Payment = Annotated[Card | Invoice, pydantic.Field(discriminator="kind")]
+type Paid = Payment
 type Batch[T = Decimal] = list[T]
 type Swapped[K, V] = dict[V, K]
 type Tree[T] = T | list[Tree[T]]
@@ -157,6 +174,10 @@ UNDERSTOOD = [
     (Prices, {"name": "a", "tea": "1.0"}, {"name": "a", "tea": ONE}, {"name": "a", "tea": "b"}),
     (Approval, {"by": "a", "cents": 1, "other": 1}, Approval("a", 1), {"by": "a", "cent": 1}),
     (list[Approval], [{"by": "a"}], [Approval("a")], [{"by": "a", "cent": 1}]),
+    (Level, 1, Level.ADMIN, True), (Literal[1, 2], 1, 1, True), (Literal[True], True, True, 1),
+    (Literal[1, True], True, True, False),
+    (Nested, {"all": [1]}, Nested(all=[1]), {"all": []}),
+    (Embedded, {"numbers": "[1]"}, Embedded(numbers="[1]"), {"numbers": "["}),
 ]
 
 
@@ -178,6 +199,82 @@ def test_an_annotation_is_understood_wholly_also_in_a_replay(hint, data, value, 
             way(hint, bad)
 
 
+@pytest.mark.parametrize("hint, data, bad", [
+    (pydantic.AwareDatetime, "2030-01-01T00:00:00Z", datetime.datetime(2030, 1, 1)),
+    (pydantic.HttpUrl, "https://example.com/", "a"), (list[pydantic.HttpUrl | None], ["https://example.com/"], [1]),
+    (ipaddress.IPv4Address, "192.0.2.1", "192.0.2"), (pydantic.JsonValue, {"a": [1, None]}, ONE),
+])
+def test_pydantic_converts_the_other_types_that_it_knows(hint, data, bad):
+    async def workflow(ctx, given):
+        signal = await ctx.signal("value", hint)
+        await ctx.sleep(1)
+        return [given, signal, await ctx.run("typed", lambda: value, type=hint)] == [value] * 3
+
+    workflow.__annotations__, value = {"given": hint}, pydantic.TypeAdapter(hint).validate_python(data)
+    for sent in data, value:
+        simulation = Simulation()
+        simulation.signal("value", sent)
+        assert simulation.start(workflow, sent).result()
+    with pytest.raises((TypeError, clusterd.WorkflowError), match="the argument given"):
+        as_argument(hint, bad)
+
+
+@pytest.mark.parametrize("item", [
+    Card | Invoice, Card | None, Payment, Paid, Either[Card, List[int]], Card | Literal["a", 1] | tuple[int, ...],
+])
+def test_a_run_keeps_the_type_arguments_of_a_model(item):
+    async def workflow(ctx):
+        page = await ctx.run("make", lambda: Page[item](items=[Card()]), retries=0)
+        await ctx.sleep(1)
+        return type(page) is Page[item]
+
+    assert Simulation().start(workflow).result()
+
+
+def test_a_run_refuses_a_type_argument_that_a_replay_cannot_find():
+    async def workflow(ctx):
+        await ctx.run("make", lambda: Page[Annotated[int, "nameless"]](items=[]))
+
+    with pytest.raises(clusterd.WorkflowError, match="a replay cannot find the type arguments of Page"):
+        Simulation().start(workflow).result()
+
+
+@pytest.mark.parametrize("data", [{}, {"kind": "cash"}])
+def test_a_refusal_names_the_field_that_is_the_discriminator(data):
+    with pytest.raises(clusterd.WorkflowError, match="the argument given.* tag.* using.* 'kind'"):
+        as_argument(Paid, data)
+
+
+@pytest.mark.parametrize("number", ["1e400", "-1e400", "1e" + "9" * 30])
+def test_a_float_refuses_a_number_beyond_its_range(number):
+    with pytest.raises(TypeError, match=r"it\[1\] must be float"):
+        unpack(parse_json(f"[0.5, {number}]"), None, list[float], "it")
+
+
+def test_a_parameter_of_the_type_any_keeps_the_built_in_types():
+    def describe(kept: Any, bare) -> str:
+        return repr([kept, bare])
+
+    async def workflow(ctx, kept: Any, bare):
+        return [await ctx.call(describe, ONE, ONE), describe(kept, bare)]
+
+    assert Simulation().start(workflow, ONE, ONE).result() == [repr([ONE, "1.0"])] * 2
+
+
+def test_a_replay_gets_what_a_first_delivery_without_a_record_has_given(monkeypatch):
+    async def workflow(ctx, amount: Any, level: Literal[1]):
+        await ctx.signal("go")
+        return repr([amount, level])
+
+    with Simulation() as simulation:
+        with monkeypatch.context() as earlier:
+            earlier.setattr(limits, "are_enforced", lambda: False)
+            instance = simulation.start(workflow, ONE, True)
+            simulation.advance(1)
+        instance.signal("go")
+        assert instance.result() == repr(["1.0", 1])
+
+
 @pytest.mark.parametrize("extra", ["ignore", "forbid"])
 def test_a_dataclass_inside_a_model_follows_the_rule_of_the_model(extra):
     class Order(pydantic.BaseModel, extra=extra):
@@ -197,7 +294,7 @@ def test_a_dataclass_inside_a_model_follows_the_rule_of_the_model(extra):
 
 
 @pytest.mark.parametrize("hint", [
-    Row[int], Batch[complex], Rates[complex], Annotated[int | str, pydantic.Field(union_mode="left_to_right")],
+    Row[int], Batch[range], Rates[range], Annotated[int | str, pydantic.Field(union_mode="left_to_right")],
 ])
 def test_an_annotation_that_no_value_could_pass_is_refused_when_it_is_declared(hint):
     def task(given):

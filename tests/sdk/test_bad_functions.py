@@ -53,7 +53,7 @@ async def misbehave(ctx, how: str):
     while how == "spin":
         pass
     deep = json.loads("[" * 200 + "]" * 200)
-    return {"object": object(), "nan": float("nan"), "nul": "\0", "deep": deep}.get(how, how)
+    return {"object": object(), "nan": float("nan"), "nul": {"page": "\0"}, "deep": deep}.get(how, how)
 
 
 @pytest.mark.parametrize("how, message", [
@@ -71,7 +71,7 @@ async def misbehave(ctx, how: str):
     ("journal", "100,?000"),
     ("object", "the result of Misbehave cannot be stored: the result: a value of type object"),
     ("nan", "nan is not a JSON number"),
-    ("nul", "NUL"),
+    ("nul", r"\[.page.\] cannot contain the character NUL"),
     ("deep", "nested more than 100 levels"),
 ])
 def test_a_bad_function_fails_alone_with_a_clear_error(client, how, message):

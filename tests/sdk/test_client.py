@@ -189,8 +189,8 @@ def test_every_value_gets_the_same_checks(client):
         lambda value: client.start("Child", key="a", signal=clusterd.Signal("a", value)),
         lambda value: client.bulk("signal", key="a", signal=clusterd.Signal("a", value)),
     ):
-        with pytest.raises(clusterd.APIError, match="u0000"):
-            send("a\0")
+        with pytest.raises(clusterd.APIError, match=r"u0000.*\['page'\] cannot contain the character NUL"):
+            send({"page": "a\0"})
         with pytest.raises(TypeError, match="is a secret"):
             send(pydantic.create_model("Login", password=(pydantic.SecretStr, ...))(password="a"))
 

@@ -3,6 +3,7 @@
 import collections
 import dataclasses
 import datetime
+import decimal
 import enum
 import itertools
 import json
@@ -95,7 +96,8 @@ def test_msgspec_writes_and_reads_every_number_and_character_as_json_does():
         assert repr(parse_json(written)) == repr(parse_json(json.dumps(value))) == repr(value)
     numbers = [f"{chance.getrandbits(90)}.{chance.getrandbits(90)}e{chance.randrange(-360, 300)}" for _ in range(3000)]
     for written in [*numbers, "1e400", "-0", "-0.0", "1E2", r'"\ud800"', r'"\/\u00E9"', '{"a":1,"b":2,"a":3}']:
-        assert repr(parse_json(written)) == repr(json.loads(written))
+        overflows = (expected := json.loads(written)) in (math.inf, -math.inf)
+        assert repr(parse_json(written)) == repr(decimal.Decimal(written) if overflows else expected)
 
 
 @pytest.mark.parametrize("filler", [1, "a", 0.5])

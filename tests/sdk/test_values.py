@@ -152,7 +152,13 @@ class Team(Base):
 
 clusterd.register_converter(User, lambda user: {"id": user.id, "name": user.name}, lambda data: User(**data))
 clusterd.register_converter(Label, lambda label: label.text, Label)
-clusterd.register_converter(complex, lambda number: number.real, complex)
+
+
+class Phasor(complex):
+    """A converter lasts as long as the process, so it must not be one for a class that other files use."""
+
+
+clusterd.register_converter(Phasor, lambda number: number.real, Phasor)
 
 
 def through_run(value, **options):
@@ -271,7 +277,7 @@ def test_without_the_private_names_of_pydantic_a_model_is_assumed_to_validate(mo
     (rows_with_a_total(), Any, "as list instead of Rows, without total"),
     (Team(id=1), Any, "Team has no JSON form; use a dataclass, plain data or register_converter"),
     (pydantic.v1.create_model("Old")(), Any, "Old is a model of pydantic 1; use pydantic 2"),
-    (1 + 2j, Any, "the converter for complex does not restore it"),
+    (Phasor(1, 2), Any, "the converter for Phasor does not restore it"),
     (Price(100), Price, "the result.cents would arrive as 144 instead of 120"),
     (Order(payment=CardPayment(cents=1, card="visa")), Order, "the result.payment"),  # It omits the card.
     (Puppy("Rex", 9), Dog, "without weeks"),

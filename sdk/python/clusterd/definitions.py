@@ -267,6 +267,8 @@ def _type(hint: Any, enclosing: tuple[Any, ...]) -> Any:
     """Returns the cluster's closest type. The worker checks the rest when it converts the value."""
     if hint is Any or hint in (object, None, type(None)) or hint in enclosing or isinstance(hint, typing.TypeVar):
         return "json"
+    if limits.is_alias_of_pydantic(hint):
+        return "json"
     if (meant := values.unaliased(hint)) is not hint:
         return _type(meant, (*enclosing, hint))
     kind, parts = typing.get_origin(hint) or hint, typing.get_args(hint)
@@ -292,7 +294,7 @@ def _type(hint: Any, enclosing: tuple[Any, ...]) -> Any:
         return {"optional": inner[0]} if len(inner) == 1 and inner[0] != "json" else "json"
     if kind in values.SEQUENCES or kind in (set, frozenset) or (kind is tuple and Ellipsis in parts):
         return {"list": inner[0] if inner else "json"}
-    if kind is tuple or kind in values.MAPPINGS or is_model(kind):
+    if kind is tuple or kind in values.MAPPINGS or is_model(kind) or limits.adapter(hint):
         return "json"
     name = getattr(hint, "__name__", hint)
     raise TypeError(f"{name} has no JSON form; use a dataclass, plain data or register_converter")

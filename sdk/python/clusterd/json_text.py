@@ -3,6 +3,7 @@
 import contextlib
 import decimal
 import json
+import math
 from typing import Any
 
 import msgspec.json
@@ -18,6 +19,7 @@ TAB, BACKSLASH = b"\t\\"  # The search for one byte is much faster than that for
 
 _AS_BRACKETS = bytes.maketrans(b"{}", b"[]")
 _NOT_STRUCTURE = bytes(set(range(256)).difference(b'[]{}"'))
+_WIDEST = decimal.Context(prec=decimal.MAX_PREC, Emax=decimal.MAX_EMAX, traps=[])
 FIXED_FLOATS = 1e-4, 1e16  # `repr` writes other floats with an exponent, and in another way than msgspec.
 
 
@@ -76,11 +78,21 @@ def encode_plain(value: Any) -> PlainText | None:
     return None
 
 
+def nul_in(data: Any, path: str = "") -> str | None:
+    """Names the first text that contains NUL. The search is slow, so it only follows a sign that there is one."""
+    if type(data) is str and "\0" in data:
+        return f"the text{path and ' at '}{path} cannot contain the character NUL; use bytes"
+    for key, part in data.items() if type(data) is dict else enumerate(data) if type(data) is list else ():
+        if fault := nul_in(key, inner := f"{path}[{key!r:.80}]") or nul_in(part, inner):
+            return fault
+    return None
+
+
 def sendable(text: bytes, is_shallow: bool = False) -> bytes:
     if len(text) > VALUE_BYTES:
         raise ValueError(f"it has {len(text)} bytes, but the limit is 64 MiB; use a file")
-    if BACKSLASH in text and b"\\u0000" in text and b"\\u0000" in text.replace(b"\\\\", b""):
-        raise ValueError("text cannot contain the character NUL; use bytes")
+    if BACKSLASH in text and b"\\u0000" in text and (fault := nul_in(parse_json(text))):
+        raise ValueError(fault)
     if not is_shallow and len(text) > 2 * VALUE_DEPTH and _is_too_deep(text):
         raise ValueError(f"it is nested more than {VALUE_DEPTH} levels deep")
     return text
@@ -107,8 +119,12 @@ def _integer(digits: str) -> int | decimal.Decimal:
         return decimal.Decimal(digits)
 
 
+def _fraction(digits: str) -> float | decimal.Decimal:
+    return number if math.isfinite(number := float(digits)) else _WIDEST.create_decimal(digits)
+
+
 def parse_json(text: bytes | str) -> Any:
-    """The holder of a link chooses some of the text, so an integer with too many digits becomes a Decimal."""
+    """The holder of a link chooses some of the text, so a number that is too large for its type becomes a Decimal."""
     text = text.encode() if isinstance(text, str) else text
     if TAB in text and b" \t " in text:
         from .legacy import marks
@@ -116,4 +132,4 @@ def parse_json(text: bytes | str) -> Any:
     try:
         return msgspec.json.decode(text)
     except msgspec.DecodeError:  # A node also accepts numbers of any size, and half of a surrogate pair.
-        return json.loads(text.decode(), parse_int=_integer)
+        return json.loads(text.decode(), parse_int=_integer, parse_float=_fraction)

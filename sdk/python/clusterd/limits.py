@@ -1,12 +1,14 @@
 """Has the limits in an annotation such as Annotated[int, Field(gt=0)] checked by the library that defines them.
 
-It also follows pydantic's discriminators.
+It also follows pydantic's discriminators, and has pydantic convert the types that only it knows.
 """
 
 import contextlib
 import contextvars
 import enum
+import functools
 import itertools
+import json
 import pathlib
 import typing
 from typing import Annotated, Any, Callable, Sequence
@@ -34,6 +36,40 @@ def enforcing[T](function: Callable[..., T], *arguments: Any) -> T:
 
 def _is_of_pydantic(metadata: Any, name: str) -> bool:
     return type(metadata).__name__ == name and type(metadata).__module__.startswith("pydantic.")
+
+
+def is_alias_of_pydantic(hint: Any) -> bool:
+    """Such an alias, as JsonValue is, has parts that only pydantic can evaluate."""
+    return hasattr(hint, "__value__") and str(hint.__module__).startswith("pydantic.")
+
+
+@functools.lru_cache(maxsize=CHECKS_KEPT)
+def _adapter(hint: Any) -> Any:
+    (found := pydantic.TypeAdapter(hint)).json_schema()  # This raises an error for a type without a JSON form.
+    return found
+
+
+def adapter(hint: Any) -> Any:
+    """Returns None unless pydantic is installed and has a JSON form for the type."""
+    with contextlib.suppress(Exception):
+        return _adapter(hint)
+    return None
+
+
+def _reasons(error: Exception) -> str:
+    found: list[Any] = error.errors() if hasattr(error, "errors") else [{"loc": (), "msg": str(error)}]
+    return "; ".join(": ".join(filter(None, [".".join(map(str, each["loc"])), each["msg"]])) for each in found)
+
+
+def validated(known: Any, value: Any, is_json: bool) -> Any:
+    """`known` is an adapter. It converts JSON, and must leave any other value equal. Raises Refusal."""
+    try:
+        result = known.validate_json(json.dumps(value), strict=True) if is_json else known.validate_python(value)
+    except Exception as error:  # A validator may raise anything.
+        raise Refusal(f" does not fit its annotation: {_reasons(error)}") from None
+    if not is_json and result != value:
+        raise Refusal(" would be changed by its annotation")
+    return result
 
 
 def _make_check(kind: Any, limit: Any) -> Check | None:
@@ -93,7 +129,6 @@ def check(value: Any, hint: Any, limits: Sequence[Any]) -> None:
             _checks[key] = hint, [found for each in limits if (found := _make_check(type(value), each))]
         results = [each(value) for each in _checks[key][1]]
     except Exception as error:
-        reasons = [each["msg"] for each in error.errors()] if hasattr(error, "errors") else [str(error)]
-        raise Refusal(f" does not pass the limit in its annotation: {'; '.join(reasons)}") from None
+        raise Refusal(f" does not pass the limit in its annotation: {_reasons(error)}") from None
     if any(each is not value and each != value for each in results):
         raise Refusal(" would be changed by its annotation, which only the field of a model may do")

@@ -38,7 +38,7 @@ def _plan(hint: Any) -> tuple[Any, Callable[..., Any], Any, tuple[Any, ...]]:
     method: Callable[..., Any] = Reader._other
     if isinstance(hint, typing.TypeVar):
         method = Reader._variable
-    elif (meant := values.unaliased(hint)) is not hint:
+    elif (meant := values.unaliased(hint)) is not hint and not limits.is_alias_of_pydantic(hint):
         method, parts = Reader._annotated, (meant,)
     elif kind is typing.Annotated:
         method = Reader._annotated
@@ -68,6 +68,16 @@ def _plan(hint: Any) -> tuple[Any, Callable[..., Any], Any, tuple[Any, ...]]:
     return plan
 
 
+def _is_foreign(hint: Any) -> bool:
+    """Whether the SDK leaves an alternative of the annotation to pydantic."""
+    return any(_plan(each)[1] is Reader._other for each in values.alternatives(hint))
+
+
+def _confuses_bool(data: Any, meant: Any) -> bool:
+    """Python takes True for 1. Like a limit, this refuses nothing that a function has already received."""
+    return (type(data) is bool) != (type(meant) is bool) and limits.are_enforced()
+
+
 class Reader(RecordReader):
     def read(self, data: Any, found: Type, hint: Any, strict: bool) -> Any:
         """With `strict`, a part without a type was plain. Raises Refusal."""
@@ -80,7 +90,7 @@ class Reader(RecordReader):
                 return self.natural(data, found, True)
             if found == OWN and self.in_model:
                 return self.for_validation(data)
-            if found == OWN and not values.is_json_type(hint):
+            if found == OWN and not values.is_json_type(hint) and not _is_foreign(hint):
                 raise Refusal(f" must be {values.hint_name(hint)}, but a model has written it in its own way")
             found, strict = None, False  # Another language has written it.
         _, method, kind, parts = _plans.get(id(hint)) or _plan(hint)
@@ -184,7 +194,13 @@ class Reader(RecordReader):
         if (discriminator := limits.discriminator_in(parts[1:])) and self.node(found).get("is") not in CLASSES:
             self.has_converted = True
             choice = limits.chosen(discriminator, self.natural(data, found, False), parts[0])
-        limits.check(value := self.read(data, found, choice, strict), hint, parts[1:])
+        try:
+            value = self.read(data, found, choice, strict)
+        except Refusal:
+            if found is None and records.has_discriminator(hint) and (known := limits.adapter(hint)):
+                limits.validated(known, data, True)  # Its refusal names the tag, or a field of the tag's class.
+            raise
+        limits.check(value, hint, parts[1:])
         return value
 
     def _decode_with(self, converter: converters.Converter, data: Any, node: Node) -> Any:
@@ -225,11 +241,16 @@ class Reader(RecordReader):
 
     def _literal(self, data: Any, found: Type, hint: Any, kind: Any, parts: Any, strict: bool) -> Any:
         node = self.node(found)
+        if found is None and parts.count(data) > 1 and any(choice is data for choice in parts):
+            self.has_converted = True  # Literal[1, True] has two choices that are equal.
+            return data
         for choice in parts:
             if values.is_enum(type(choice)) and "names" in node:
                 if [choice.name] == node["names"]:
                     return choice
-            elif to_json(choice) == data and (found is None or node.get("is_builtin") or type(choice) not in ATOMS):
+            elif (meant := to_json(choice)) != data or _confuses_bool(data, meant):
+                continue
+            elif found is None or node.get("is_builtin") or type(choice) not in ATOMS:
                 self.has_converted |= found is None and type(choice) not in ATOMS
                 return choice
         raise self._wrong(data, found, hint)
@@ -250,9 +271,12 @@ class Reader(RecordReader):
             return functools.reduce(operator.or_, members) if members else kind(0)
         self.has_converted = True
         try:
-            return kind(tuple(data) if isinstance(data, list) else data)
+            member = kind(tuple(data) if isinstance(data, list) else data)
         except (ValueError, TypeError) as error:
             raise Refusal(f"{wrong(data, hint).text}: {error}") from None
+        if member.value == data and _confuses_bool(data, member.value):
+            raise wrong(data, hint)
+        return member
 
     def _encoded(self, data: Any, found: Type, hint: Any, kind: Any, parts: Any, strict: bool) -> Any:
         name = found if type(found) is str else self.node(found).get("is")
@@ -274,9 +298,14 @@ class Reader(RecordReader):
         value = self.natural(data, found, self.is_exact)
         if self.in_model:
             return self.for_validation(value)
-        if found is None or not isinstance(kind, type) or not isinstance(value, kind):
+        if found is not None and isinstance(kind, type) and isinstance(value, kind):
+            return value
+        if not (known := limits.adapter(hint)):
             raise self._wrong(data, found, hint)
-        return value
+        self.has_converted = True
+        if self.trusts and found is not None and getattr(kind, "__name__", "") in records.CLOCK_TYPES:
+            return value
+        return limits.validated(known, value, records.is_plain(value))
 
     def _sequence(self, data: Any, found: Type, hint: Any, kind: Any, parts: Any, strict: bool) -> Any:
         node = self.node(found)
@@ -423,19 +452,26 @@ def read_members(reader: Reader, data: Mapping[str, Any], hints: Mapping[str, An
     found = {}
     for name, part in data.items():
         try:
-            found[name] = read_whole(reader, part, hints.get(name, Any), name)
+            found[name] = read_whole(reader, part, hints.get(name, Any), name, name in hints)
         except Refusal as refusal:
             raise refusal.within(name)
     return found
 
 
-def read_whole(reader: Reader, data: Any, hint: Any, argument: str | None = None) -> Any:
-    """Reads a value, or one argument. A receiver without an annotation gets the JSON that SQL shows."""
+def read_whole(reader: Reader, data: Any, hint: Any, argument: str | None = None, is_annotated: bool = False) -> Any:
+    """Reads a value, or one argument. A receiver without an annotation gets the JSON that SQL shows.
+
+    A parameter of the type Any gets the built-in types at its first delivery, which is then recorded. Without such a
+    record, the function has received the JSON, so a replay does too.
+    """
     try:
         node = NO_NODE if argument is None else reader.node(reader.root)
         found = reader.root if argument is None else node.get("members", NO_NODE).get(argument, node.get("each"))
         if not reader.is_exact and (hint is Any or hint is object or isinstance(hint, typing.TypeVar)):
-            return data
+            if found is None or not (is_annotated and limits.are_enforced()):
+                return data
+            reader.has_converted |= not records.is_plain(value := reader.natural(data, found, False))
+            return value
         return reader.read(data, found, hint, reader.is_exact)
     except MISMATCHES as error:
         raise Refusal(f" does not match the types that came with it ({error!r})") from error

@@ -131,8 +131,12 @@ def alias_choices(kind: Any) -> dict[str, str]:
     }
 
 
+def _paths(alias: Any) -> list[list[Any]]:
+    return [getattr(each, "path", [each]) for each in getattr(alias, "choices", [alias])]
+
+
 def _first_members(alias: Any) -> list[Any]:
-    return [getattr(each, "path", [each])[0] for each in getattr(alias, "choices", [alias])]
+    return [path[0] for path in _paths(alias)]
 
 
 def has_discriminator(declared: Any) -> bool:
@@ -184,8 +188,9 @@ def serializes_field(kind: Any, name: str) -> bool:
     )
 
 
-def model_text(model: Any) -> str:
-    text: str = model.model_dump_json(by_alias=True)
+def model_text(model: Any, round_trip: bool = False) -> str:
+    """With `round_trip`, pydantic writes a field of the type Json as text, but leaves out computed fields."""
+    text: str = model.model_dump_json(by_alias=True, round_trip=round_trip)
     return text
 
 
@@ -211,18 +216,21 @@ def runs_code(kind: Any) -> bool:
 
 
 @functools.lru_cache(maxsize=1024)
-def _input_names(kind: Any) -> dict[str, str]:
-    """The member from which a model reads each field, as far as that is not the field's name."""
+def _input_paths(kind: Any) -> dict[str, list[Any]]:
+    """The path from which a model reads each field, as far as that is not the field's name."""
     return {
-        name: _first_members(field.validation_alias or field.alias)[0]
+        name: _paths(field.validation_alias or field.alias)[0]
         for name, field in model_fields(kind).items() if not reads_member(kind, name, name)
     }
 
 
 def validated_model(kind: Any, fields: Mapping[str, Any]) -> Any:
     """`fields` has the values of the fields by their names, and any other members."""
-    if names := _input_names(kind):
+    if paths := _input_paths(kind):
+        names = {name: path[0] for name, path in paths.items() if len(path) == 1}
         fields = {names.get(name, name): part for name, part in fields.items()}
+        if any(name in fields for name in paths.keys() - names.keys()):  # No single member stands for an AliasPath.
+            return kind.model_validate(fields, by_name=True)
     if may_skip_validation(kind) or [] in names_in_json(kind).values():
         return kind(**fields)
     return kind.model_validate(fields)

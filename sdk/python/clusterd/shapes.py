@@ -92,12 +92,19 @@ class Shape:
         return any(sum(values.is_record_class(kind) or values.is_enum(kind) for kind in each) > 1 for each in kinds)
 
     @functools.cached_property
+    def has_json(self) -> bool:
+        """Whether a field inside it has pydantic's type Json, which can be read only from text."""
+        kinds = [each if isinstance(each, type) else type(each) for each in values.all_hints([self.kind])]
+        return "pydantic.types:Json" in map(values.class_name, kinds)
+
+    @functools.cached_property
     def is_declarative(self) -> bool:
         """Whether it is a model of common types, enums and such models, in which no code of the program takes part."""
         def is_common(kind: Any) -> bool:
             if records.is_model(kind):
                 shape = shape_of(kind)
-                return shape.is_simple and not shape.serialized and kind.__eq__.__module__ == "pydantic.main"
+                is_own = shape.serialized or shape.has_json or kind.__eq__.__module__ != "pydantic.main"
+                return shape.is_simple and not is_own
             return kind in COMMON or values.is_enum(kind)
 
         kinds = [each for each in values.all_hints([self.kind]) if isinstance(each, (type, typing.TypeVar))]

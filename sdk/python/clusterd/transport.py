@@ -22,7 +22,7 @@ from typing import Any, Callable, ContextManager, Iterator, Mapping, Sequence
 from .connection import Connection, Response
 from .contexts import Trust
 from .errors import APIError, UnavailableError, UnavailableInTime
-from .json_text import parse_json
+from .json_text import nul_in, parse_json
 from .local import current_url
 from .logs import Public, log
 from .loop import note_request
@@ -542,6 +542,11 @@ class Transport:
                     check.start()
                 with self.open(node, method, path, body, headers, wait + RESPONSE_SECONDS, end) as response:
                     return read(response)
+            except APIError as error:
+                if body and "\\u0000" in str(error):  # The node names only the position of a byte.
+                    with contextlib.suppress(ValueError):
+                        error.args = (f"{error}; {fault}",) if (fault := nul_in(parse_json(body))) else error.args
+                raise
             finally:
                 if check:
                     check.cancel()

@@ -220,6 +220,7 @@ def short_name(name: str) -> str:
 
 
 def classes_named(name: str, scope: Mapping[str, Any]) -> Iterator[Any]:
+    """It also finds aliases and the other things that may be type arguments."""
     module, _, path = name.partition(":")
     first, *rest = path.split(".")
     if module not in sys.modules and module in sys.lazy_modules:
@@ -228,7 +229,7 @@ def classes_named(name: str, scope: Mapping[str, Any]) -> Iterator[Any]:
         kind = found.resolve() if type(found := names.get(first)) is types.LazyImportType else found
         for inner in rest:
             kind = getattr(kind, inner, None)
-        if isinstance(kind, type):
+        if isinstance(kind, type) or type(kind).__module__ == "typing" or kind is Ellipsis:
             yield kind
 
 
@@ -266,9 +267,30 @@ def describe_hint(hint: Any) -> str:
     return f"{hint.__name__}({', '.join(f'{each.name}: {hint_name(each.type)}' for each in dataclasses.fields(hint))})"
 
 
+def generic_path(hint: Any, scope: Mapping[str, Any]) -> Any:
+    """Returns a path for `find_generic`. The metadata of Annotated has no path, so a variable must name such a type."""
+    if hint is NONE or type(hint) in records.ATOMS:
+        return None if hint is NONE else hint
+    if hint is Ellipsis:
+        return ["builtins:Ellipsis"]
+    if typing.get_origin(hint) is typing.Annotated:
+        names = [name for name, each in list(scope.items()) if type(each) is type(hint) and each == hint]
+        return [f"{scope.get('__name__')}:{names[0] if names else ''}"]
+    kind, parts = records.generic_parts(hint) if is_model(hint) else (hint, typing.get_args(hint))
+    name = getattr(kind, "__qualname__", None) or getattr(kind, "__name__", "")
+    return [f"{getattr(kind, '__module__', '')}:{name}", *(generic_path(each, scope) for each in parts)]
+
+
 def find_generic(path: list[Any], kind: Any, scope: Mapping[str, Any]) -> Any:
-    """`path` has the name of a class, and then the paths of its type arguments."""
+    """`path` has the name of a class, and then the paths of its type arguments. A constant stands for itself."""
     if kind is None or len(path) == 1:
         return kind
-    arguments = tuple(find_generic(each, next(classes_named(each[0], scope), None), scope) for each in path[1:])
-    return kind if None in arguments else kind[arguments]
+    arguments = []
+    for each in path[1:]:
+        if type(each) is not list:
+            arguments.append(each)
+        elif origin := next(classes_named(each[0], scope), None):
+            arguments.append(find_generic(each, origin, scope))
+        else:
+            return kind
+    return kind[tuple(arguments)]

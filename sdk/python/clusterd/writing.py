@@ -14,14 +14,13 @@ import functools
 import json
 import math
 import operator
-import typing
 import uuid
 import zoneinfo
 from typing import Any, Callable, Iterable, Mapping, Sequence
 
 import msgspec
 
-from . import converters, records, rows, scalars, values
+from . import converters, limits, records, rows, scalars, values
 from .converters import converter_for
 from .records import ATOMS
 from .shapes import Shape, shape_of
@@ -164,6 +163,16 @@ class Writer:
             raise Refusal(secret_loss().text)
         if hasattr(type(value), "__fields_set__"):
             raise Refusal(f": {type(value).__qualname__} is a model of pydantic 1; use pydantic 2")
+        return self._foreign(value)
+
+    def _foreign(self, value: Any) -> Written:
+        """Pydantic writes the other classes that it knows, such as URLs, if it reads them back equal."""
+        with contextlib.suppress(TypeError, ValueError):
+            if (known := limits.adapter(type(value))) and known.validate_json(text := known.dump_json(value)) == value:
+                return json.loads(text), OWN
+        return self._formless(value)
+
+    def _formless(self, value: Any) -> Written:
         raise Refusal(f": a value of type {type(value).__qualname__} has no JSON form; use a dataclass, plain data or "
                       "register_converter")
 
@@ -332,12 +341,12 @@ class Writer:
 
     def _model(self, given: Any) -> Written:
         self._load(given)
-        model = scalars.with_builtins(given, only_missing=True)
+        model, has_json = scalars.with_builtins(given, only_missing=True), shape_of(type(given)).has_json
         try:
-            text = records.model_text(model)
+            text = records.model_text(model, has_json)
         except (TypeError, ValueError):
             try:
-                text = records.model_text(model := scalars.with_builtins(model))
+                text = records.model_text(model := scalars.with_builtins(model), has_json)
             except (TypeError, ValueError) as error:
                 raise Refusal(f": {error}") from None
         found = self._describe(model, data := json.loads(text))
@@ -425,6 +434,8 @@ class ExactWriter(Writer):
         self._scope, self._check = scope, check
         self.is_whole = True
 
+    _foreign = Writer._formless  # Only an annotation could tell the class of such a value.
+
     def _string(self, value: str) -> Written:
         if "\0" in value or (not value.isascii() and UNSTORABLE.search(value)):
             parts = enumerate(UNSTORABLE.split(value))
@@ -480,7 +491,7 @@ class ExactWriter(Writer):
             declared=shape.declared if is_usual else "".join(shape.digests.get(each, "-" * 8) for each in data),
             names=None if is_usual else {name: None for name in data if name not in shape.digests}, unset=unset,
             attributes=None if is_usual or shape.is_tuple else self._attributes(record, data),
-            arguments=_arguments(shape.kind),
+            arguments=self._arguments(shape.kind),
         ), key)
 
     def _written_fields(self, record: Any, shape: Shape) -> dict[str, Any]:
@@ -514,14 +525,14 @@ class ExactWriter(Writer):
                 found[name] = list(self.write(part))
         return found
 
-
-@functools.lru_cache(maxsize=1024)
-def _arguments(kind: Any) -> list[Any]:
-    """The paths of the type arguments of a model, as values.find_generic takes them, if they are all classes."""
-    arguments = records.generic_parts(kind)[1]
-    if not all(isinstance(each, type) and not typing.get_args(each) for each in arguments):
-        return []
-    return [[values.class_name(records.generic_parts(each)[0]), *_arguments(each)] for each in arguments]
+    def _arguments(self, kind: Any) -> list[Any]:
+        """Returns the paths of the type arguments of a model."""
+        origin, arguments = records.generic_parts(kind)
+        path: list[Any] = values.generic_path(kind, self._scope or {}) if arguments else []
+        if path and self._scope is not None and values.find_generic(path, origin, self._scope) is not kind:
+            raise Refusal(f": a replay cannot find the type arguments of {kind.__name__}; give each a name with a "
+                          "`type` statement at the top level of a module")
+        return path[1:]
 
 
 def to_json(value: Any) -> Any:

@@ -27,6 +27,7 @@ from ..errors import Blocked, Error, NondeterminismError, StepError
 from ..events import SIGNAL_PREFIX
 from ..execution import Entry, Execution, replay
 from ..json_text import TypedText, parse_json
+from ..limits import enforcing
 from ..logs import collecting, log
 from ..middleware import around_step
 from ..sending import Packed, as_json
@@ -553,7 +554,7 @@ class Simulation:
         else:
             definition = self._definition(instance, name)
             given = copy.deepcopy(_with_defaults(definition, command["args"]))
-            arguments = definition.decode(given, command.get("args_types"))
+            arguments = enforcing(definition.decode, given, command.get("args_types"))
             function = functools.partial(self._replaced.get(name, definition.function), **arguments)
             settings, convert = definition.settings, functools.partial(encode_step_result, definition, True)
             middleware = definition.middleware
