@@ -231,9 +231,10 @@ def test_a_run_keeps_the_type_arguments_of_a_model(item):
     assert Simulation().start(workflow).result()
 
 
-def test_a_run_refuses_a_type_argument_that_a_replay_cannot_find():
+@pytest.mark.parametrize("item", [Annotated[int, "nameless"], Annotated[int, "nameless"] | None])
+def test_a_run_refuses_a_type_argument_that_a_replay_cannot_find(item):
     async def workflow(ctx):
-        await ctx.run("make", lambda: Page[Annotated[int, "nameless"]](items=[]))
+        await ctx.run("make", lambda: Page[item](items=[]))
 
     with pytest.raises(clusterd.WorkflowError, match="a replay cannot find the type arguments of Page"):
         Simulation().start(workflow).result()

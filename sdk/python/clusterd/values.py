@@ -287,10 +287,9 @@ def find_generic(path: list[Any], kind: Any, scope: Mapping[str, Any]) -> Any:
         return kind
     arguments = []
     for each in path[1:]:
-        if type(each) is not list:
-            arguments.append(each)
-        elif origin := next(classes_named(each[0], scope), None):
-            arguments.append(find_generic(each, origin, scope))
-        else:
-            return kind
+        if type(each) is list:
+            each = find_generic(each, next(classes_named(each[0], scope), None), scope)
+            if each is None:  # A model works without its type arguments, but a union does not.
+                return kind if is_model(kind) else None
+        arguments.append(each)
     return kind[tuple(arguments)]
