@@ -18,10 +18,10 @@ static bool is_submitted(const struct task *task)
 	return task->order->batch && task->order->program->path.len != 0 && task->order->call->instance == 0;
 }
 
-/* The leader lifts the limit on the output of a batch job. A personal task writes to its owner's files instead. */
+/* The leader asks for all output of a batch job. A personal task writes to its owner's files instead. */
 bool task_keeps_output(const struct task *task)
 {
-	return is_submitted(task) || (task->order->output_max == UINT64_MAX && task->order->personal == NULL);
+	return is_submitted(task) || (task->order->keeps_output && task->order->personal == NULL);
 }
 
 /* The task may have replaced the directory with a symbolic link. */

@@ -360,7 +360,7 @@ Clusterd__Wire__TaskOrder *task_order_pack(const struct allocation *allocation, 
 		order->output_max = machine_settings(machine)->value_max;
 	} else if (order->batch && allocation->job->parent == 0) {
 		/* The node keeps all output. The runs of a periodic job would fill its disk while nobody watches. */
-		order->output_max = UINT64_MAX;
+		order->keeps_output = true;
 	}
 	return order;
 }
