@@ -79,6 +79,8 @@ void host_answer(void *context, uint64_t connection, uint32_t stream, const Clus
 		hold_review_answered(host->holds, stream, response, payload);
 	else if (connection == COPY_CHECKS_CONNECTION)
 		copy_checks_answered(host->copy_checks, stream, response, payload);
+	else if (connection == NODE_SURVEY_CONNECTION)
+		node_respond(host->node, connection, stream, response, payload);
 	else if (connection == GATHER_CONNECTION)
 		gatherer_answered(host->gatherer, stream, response, payload);
 	else if ((connection & NODE_PEER_CONNECTION) != 0)

@@ -286,6 +286,10 @@ void reply_without_result(struct exchange *exchange, const char *state); /* of t
 void reply_finished(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload);
 void reply_state(struct exchange *exchange, const char *table); /* of the instance or job exchange->id */
 
+/* routes_projects.c: returns the names in a parameter that separates them by commas. */
+char **split_names(struct exchange *exchange, const char *parameter, size_t *ret_count);
+#define ABANDON QUERY("abandon_volumes", AS_TEXT, "The volumes that jobs may leave behind, separated by commas")
+
 /* routes_definitions.c. The first reads the body, a .flow file or a bundle, and returns false if it has responded with an
  * error. If `secrets` is not NULL, a bundle may have that member. The second sends the native request, and responds
  * with its diagnostics as objects. */

@@ -58,6 +58,8 @@ struct node_identity {
 
 /* What the host asks itself, of other nodes: the connection that it is answered on. */
 #define NODE_HOST_CONNECTION (UINT64_C(1) << 62)
+/* The leader asks on this connection whether volumes are written. The host gives its own responses to node_respond. */
+#define NODE_SURVEY_CONNECTION (NODE_HOST_CONNECTION + 163)
 
 /* Tags of readings of the log: for the node itself, or the id of the member that the entries are for. For a member, entries that
  * are gone from the log are none (node_entries with count 0); for the node it is a failure. */

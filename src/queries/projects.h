@@ -211,18 +211,10 @@
 	WITH_DEPLOYED "SELECT replace(service, ' (run)', ''), source FROM deployed" \
 	" ORDER BY service NOT LIKE '% (run)', registered_ms"
 
-/* For each volume of each service: its job, name and task; its node's id if that is alive; the service; the target; the
- * text by which the declaration names it; whether the service runs; and whether the last `up` or `revert` had it. */
-#define PROJECT_DEPLOYED_VOLUMES \
-	WITH_DEPLOYED "SELECT v.job, v.name, v.task, (SELECT max(id) FROM node WHERE name = v.node AND state = 'alive')," \
-	" service, m.value, iif(instr(source, 'volume: \"' || v.name || '\"'), 'volume: \"' || v.name || '\"', v.name)," \
-	" EXISTS (SELECT 1 FROM job WHERE name = d.name AND finished_ms IS NULL AND state <> 'stopping')," \
-	" d.name IN (SELECT value ->> 'job' FROM json_each((SELECT services FROM project_revision" \
-	"  WHERE project = ?1 AND action <> 'down' ORDER BY revision DESC)))" \
-	" FROM deployed AS d CROSS JOIN job_setting AS s ON s.name = d.name AND s.version = d.version AND s.setting = 'volumes'" \
-	" CROSS JOIN json_each(s.value) AS m CROSS JOIN volume AS v ON v.name = m.key AND v.job = iif(EXISTS (SELECT 1" \
-	"  FROM job_setting WHERE name = d.name AND version = d.version AND setting = 'shared_volume.' || m.key)," \
-	"  'all-jobs', d.name) WHERE v.created AND service NOT LIKE '% (run)' AND m.value <> '/.compose-node' ORDER BY 1, 2, 3, 5"
+/* The name of one volume that a service has mounted, if there is any. */
+#define PROJECT_DEPLOYED_VOLUME \
+	WITH_DEPLOYED "SELECT m.key FROM deployed JOIN job_setting AS s USING (name, version), json_each(s.value) AS m" \
+	" WHERE s.setting = 'volumes' AND service NOT LIKE '% (run)' AND m.value <> '/.compose-node' LIMIT 1"
 
 /* The services that do not mount the shared volume ?2. */
 #define PROJECT_SERVICES_WITHOUT_VOLUME \
@@ -387,12 +379,14 @@
 	" json_each(u.attachments) AS a WHERE a.value ->> 'path' = image" \
 	" GROUP BY 1 ORDER BY max(own * 2 + runs) DESC, max(unit) DESC"
 
-/* The job name of each service, the service, and whether it runs or is about to. */
+/* The job name of each service, the service, and whether it runs or is about to. Those that `down` has stopped count. */
 #define PROJECT_RUNNING_SERVICES \
 	"SELECT job_name, service, max(runs) FROM (SELECT j.name AS job_name, s.value AS service, 1 AS runs" \
 	" FROM " PROJECT_JOBS " WHERE j.finished_ms IS NULL AND j.state <> 'stopping' AND j.parent IS NULL" \
 	" AND s.value NOT LIKE '% (run)' UNION ALL SELECT job_name, service, state = 'waiting'" \
-	" FROM project_service WHERE project = ?1 AND target > 0) GROUP BY job_name"
+	" FROM project_service WHERE project = ?1 AND target > 0" \
+	" UNION ALL SELECT value ->> 'job', value ->> 'service', 0 FROM json_each((SELECT services FROM project_revision" \
+	"  WHERE project = ?1 AND action <> 'down' ORDER BY revision DESC))) GROUP BY job_name"
 
 /* The id of its active job named ?2. */
 #define PROJECT_ACTIVE_JOB \

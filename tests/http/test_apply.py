@@ -419,6 +419,7 @@ class Apply(NodeTest):
 
         self.apply("live", text("live", "old"))
         until(lambda: self.node.sql("SELECT 1 FROM volume WHERE job = 'live' AND created"))
+        (self.root / "a-volumes/live/old.0/rows").touch()
         self.assertEqual(self.plan("copy", text("copy", "old"), code=2)["routes"][0]["conflicts_with"], "live")
         self.assertIn("project live", self.apply("copy", text("copy", "old"), code=1))
         self.assertIn("volume old", self.apply("live", text("live", "new"), "--prune", code=1))
@@ -427,7 +428,7 @@ class Apply(NodeTest):
         self.assertIn("volume old", self.apply("live", swapped, code=1))
         large = text("live", "old").replace("ports", "memory = 900G  ports")
         self.assertRegex(self.apply("live", large, "--dry-run", code=1), "stays with its volume.*memory")
-        plan = self.plan("live", text("renamed", "old"), "--prune")
+        plan = self.plan("live", text("renamed", "old"), "--prune", "--abandon-volume", "old")
         self.assertEqual([(row["job"], row["change"]) for row in plan["volumes"]],
                          [("renamed", "empty"), ("live", "left")])
 

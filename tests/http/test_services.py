@@ -51,7 +51,7 @@ class Services(NodeTest):
         self.addCleanup(self.ctl, "job", "stop", "web")
         until(lambda: len(self.get("/v1/discovery/prometheus")) == 2)
 
-    def test_a_duplicate_route_and_the_end_of_the_serving_task_warn(self) -> None:
+    def test_a_duplicate_route_is_refused_and_the_end_of_the_serving_task_warns(self) -> None:
         def service(name: str, route: str) -> str:
             return self.run_job(f'job {name} {{ type = service  count = 2  exec = ["sleep", "300"]  ports = ["http"] '
                                 f'serves = {{exec: ["sh", "-c", "[ $CLUSTERD_TASK = 1 ]"], interval: 100ms}} '
@@ -60,10 +60,10 @@ class Services(NodeTest):
         for name in "older", "newer":
             self.addCleanup(self.ctl, "job", "stop", name, "--wait")
         until(lambda: "older@" in service("older", 'host: "a.test", path: "/x"'))
-        warning = "the route a.test/%s of job newer is not served, because the older job older has it"
-        self.assertIn(warning % "x", service("newer", 'host: "A.test", path: "//X"'))
+        refusal = service("newer", 'host: "A.test", path: "//X"')
+        self.assertIn("a.test/x of job newer is also that of job older", refusal)
         self.assertNotIn("warning", service("newer", 'host: "a.test", path: "/y"'))
-        self.assertIn(warning % "y", service("older", 'host: "a.test", path: "/y"'))
+        self.assertIn("a.test/y of job older is also that of job newer", service("older", 'host: "a.test", path: "/y"'))
 
         until(lambda: self.nodes[0].sql("SELECT 1 FROM allocation JOIN job ON job.id = allocation.job"
                                         " WHERE name = 'older' AND serving"))

@@ -102,16 +102,16 @@ it("shows the definitions of an applied project, and the plan of its revert", as
 
 it("reverts a project that leaves a volume behind, once the volume is named", async () => {
   for (const volume of ["old", "new"]) {
-    cluster.write("kept.flow", `job kept { exec = ["true"]  volumes = {${volume}: "data"} }`);
+    cluster.write("kept.flow", `job kept { exec = ["touch", "data/rows"]  volumes = {${volume}: "data"} }`);
     await run("apply", "--project", "kept", "kept.flow");
   }
   await run("job", "dispatch", "kept", "--wait");
   await open("Projects");
   const kept = page.locator("section", { has: page.locator("h2", { hasText: "kept" }) });
   await kept.getByRole("button", { name: "Revert" }).click();
-  await page.getByText("leaves its volume new behind").waitFor();
+  await page.getByText("add --abandon-volume new").waitFor();
   await page.getByLabel("Volumes to abandon").fill("new");
-  await page.getByText("leaves its volume new behind").waitFor({ state: "detached" });
+  await page.getByText("add --abandon-volume new").waitFor({ state: "detached" });
   await page.getByText("volume new: left").waitFor();
   await page.getByRole("button", { name: "Revert project" }).click();
   const reverted = "SELECT 1 FROM project WHERE name = 'kept' AND revision = 3";

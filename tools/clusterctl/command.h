@@ -19,7 +19,7 @@ struct flag {
 	const char *help;
 };
 
-#define FLAGS_MAX 32
+#define FLAGS_MAX 36
 
 #define EXIT_CODES_TEXT "0 success, 1 failure, 2 usage error, 3 no node reachable, 4 timeout or no leader"
 

@@ -7,7 +7,6 @@
 
 #include "workflow/jobs/job.h"
 
-#define ANCHOR_TARGET "/.compose-node"
 #define TMPFS_SIZE "1GiB" /* Docker's default is half of the machine's memory */
 
 const char *path_clean(struct translator *translator, const char *path)
@@ -667,7 +666,8 @@ void translate_anchors(struct translator *translator)
 		bool together = count == 1 || stay_together(group, count);
 		for (size_t i = 0; i < count; i++) {
 			if (group[i]->needs_anchor || !together)
-				mount_shared(group[i], group[i]->value, ANCHOR_TARGET, anchor, ", read_only: true");
+				mount_shared(group[i], group[i]->value, COMPOSE_ANCHOR_PATH, anchor,
+				             ", read_only: true");
 		}
 	}
 }

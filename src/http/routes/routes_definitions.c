@@ -251,6 +251,7 @@ static void send_sources(struct exchange *exchange, bool are_jobs)
 {
 	Clusterd__Wire__Register *body = native_bind(exchange);
 	body->run_jobs = are_jobs && !body->plan;
+	body->abandon_volumes = split_names(exchange, "abandon_volumes", &body->n_abandon_volumes);
 	if (sources_read(exchange, body, NULL))
 		sources_send(exchange);
 }
@@ -377,7 +378,7 @@ const struct route definition_routes[] = {
 	{"POST", "/v1/definitions", "register", "Register definitions" BUNDLE_HELP, register_definitions,
 	 .request = BODY(REGISTER), .body = "text/plain", .other_body = BUNDLE_SHAPE,
 	 .response = REGISTRATION_SHAPE,
-	 .parameters = PARAMETERS(QUERY("check", AS_BOOL, "Only check them", .field = "check_only"), SOURCE_PATH)},
+	 .parameters = PARAMETERS(QUERY("check", AS_BOOL, "Only check them", .field = "check_only"), ABANDON, SOURCE_PATH)},
 	{"POST", "/v1/declarations", "declare", "Declare the steps and workflows that are functions in a worker", declare,
 	 .request = BODY(REGISTER),
 	 .body = "{steps?:" DECLARATIONS_SHAPE ",workflows?:" DECLARATIONS_SHAPE ",newest?:boolean,pinned?:[string],"
@@ -409,7 +410,7 @@ const struct route definition_routes[] = {
 	 .parameters = PARAMETERS(QUERY("plan", AS_BOOL, "Only show what would change", .field = "plan"),
 		QUERY("check_build", AS_BOOL, "Only check the new build of a worker job against its instances", .field = "check_build"),
 		QUERY("commit", AS_TEXT, "What the new build of a worker job records as its commit", .field = "commit"),
-		SOURCE_PATH)},
+		ABANDON, SOURCE_PATH)},
 	{"PUT", "/v1/schedules/{name}", "putSchedule", "Create or update a periodic job that starts a workflow", put_schedule,
 	 .request = BODY(REGISTER), .response = "{jobs:[" JOB_CHANGE_SHAPE "]," DIAGNOSTICS "}",
 	 .parameters = PARAMETERS(PATH("name", AS_TEXT, "The name of the job"),

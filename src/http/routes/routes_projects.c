@@ -80,7 +80,7 @@ static bool read_secrets(struct exchange *exchange, Clusterd__Wire__Register *bo
 	return valid && (body->n_secrets == 0 || secret_check_transport(exchange));
 }
 
-static char **split_names(struct exchange *exchange, const char *parameter, size_t *ret_count)
+char **split_names(struct exchange *exchange, const char *parameter, size_t *ret_count)
 {
 	char *list = arena_string(&exchange->arena, slice_of(parameter_text(exchange, parameter)));
 	char **names = arena_alloc(&exchange->arena, (strlen(list) + 1) * sizeof list);
@@ -95,8 +95,12 @@ static Clusterd__Wire__Register *begin_change(struct exchange *exchange, enum pr
 	clusterd__wire__project_change__init(body->project = arena_alloc(&exchange->arena, sizeof *body->project));
 	fill_change(exchange, body->project, action);
 	body->plan = body->project->dry_run = parameter_number(exchange, "dry_run") != 0;
-	if (action == PROJECT_UP)
+	if (action == PROJECT_UP) {
+		Clusterd__Wire__VolumeCheck *check = arena_alloc(&exchange->arena, sizeof *check);
+		clusterd__wire__volume_check__init(body->project->volume_check = check);
+		check->abandoned = split_names(exchange, "abandon_volumes", &check->n_abandoned);
 		return body;
+	}
 	body->commit = parameter_text(exchange, "message");
 	body->project->release = parameter_number(exchange, "release") != 0;
 	body->project->adopt = parameter_number(exchange, "adopt") != 0;
@@ -171,7 +175,6 @@ static void revert(struct exchange *exchange)
 	QUERY("expected", AS_NUMBER, "Refuse it unless the project is at this revision; 0 is a project without one")
 #define DRY_RUN QUERY("dry_run", AS_BOOL, "Only return the plan")
 #define ADOPT QUERY("adopt", AS_BOOL, "Also take names without an owner whose definitions differ")
-#define ABANDON QUERY("abandon_volumes", AS_TEXT, "The volumes that jobs may leave behind, separated by commas")
 #define MESSAGE QUERY("message", AS_TEXT, "A note to keep with the new revision, such as a commit")
 #define SERVICES MEMBER("services", AS_ARRAY, "The names of the services; default: all", .shape = "[string]")
 
@@ -189,7 +192,7 @@ const struct route project_routes[] = {
 	 .other_body = "{files:" FILES_SHAPE ",attachments?:" FILES_SHAPE ",secrets?:{*:string}}",
 	 .parameters = PARAMETERS(NAME, EXPECTED, QUERY("remove_orphans", AS_BOOL, "Stop the services that the body lacks"),
 		QUERY("strict", AS_BOOL, "Only true is accepted, and is the default"),
-		DRY_RUN, QUERY("path", AS_TEXT, "The file name to use in diagnostics"))},
+		DRY_RUN, ABANDON, QUERY("path", AS_TEXT, "The file name to use in diagnostics"))},
 	{"POST", "/v1/projects/{name}/apply", "applyProject",
 	 "Make definitions a project; the body is a .flow file, or a JSON object with files and attachments", apply,
 	 .request = BODY(APPLY_PROJECT), .body = "text/plain", .response = CHANGE_SHAPE,

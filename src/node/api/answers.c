@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "node/api/commit_waits.h"
 #include "node/api/forward.h"
+#include "node/api/requests/left_volumes.h"
 #include "wire/message.h"
 #include "records/unknown_id.h"
 
@@ -35,7 +36,9 @@ void node_respond(struct node *node, uint64_t connection, uint32_t stream, const
 {
 	if (node->failed || connection == OWN_CONNECTION)
 		return;
-	if (node->api->after_commit && !node_settled(node))
+	if (connection == NODE_SURVEY_CONNECTION)
+		surveys_answered(node, stream, response, payload);
+	else if (node->api->after_commit && !node_settled(node))
 		commit_hold_response(node, connection, stream, response, payload);
 	else if ((connection & NODE_PEER_CONNECTION) != 0)
 		respond_to_peer(node, connection & ~NODE_PEER_CONNECTION, stream, response, payload);

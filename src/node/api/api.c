@@ -4,6 +4,7 @@
 #include "node/api/consistency.h"
 #include "node/api/credentials.h"
 #include "node/api/forward.h"
+#include "node/api/requests/left_volumes.h"
 
 #include "base/memory.h"
 #include "base/random.h"
@@ -36,6 +37,7 @@ void api_destroy(struct node *node)
 {
 	struct api *api = node->api;
 	sessions_destroy(node);
+	surveys_destroy(node);
 	credentials_destroy(api->credentials);
 	tokens_destroy(api->tokens);
 	forwarding_destroy(api->forwarding);
@@ -120,6 +122,8 @@ void api_turn(struct node *node, msec now)
 	if (!node->failed)
 		forward_turn(node);
 	if (!node->failed)
+		surveys_turn(node, now);
+	if (!node->failed)
 		consistency_turn(node);
 	if (!node->failed)
 		presence_turn(node, now);
@@ -150,6 +154,7 @@ void api_end_turn(struct node *node)
 msec api_deadline(const struct node *node)
 {
 	msec deadline = msec_earlier(forward_deadline(node), consistency_deadline(node));
+	deadline = msec_earlier(deadline, surveys_deadline(node));
 	deadline = msec_earlier(deadline, msec_earlier(credentials_deadline(node), tokens_deadline(node)));
 	deadline = msec_earlier(deadline, msec_earlier(presence_deadline(node), waiters_deadline(node->waiters)));
 	return node->ready ? msec_earlier(deadline, lease_clock_deadline(node->api->leases)) : deadline;

@@ -33,7 +33,8 @@ struct api {
 	struct credentials *credentials;
 	struct credential task_credential; /* what scope_credential last returned for a task */
 	struct tokens *tokens;
-	uint32_t own_stream; /* the last one used on OWN_CONNECTION */
+	struct survey *surveys; /* This list belongs to requests/left_volumes.c. */
+	uint32_t own_stream;    /* the last one used on OWN_CONNECTION */
 	struct session_seen *sessions;
 	msec next_presence;
 	msec checked_ttl; /* session_ttl when this node last looked for expired sessions */

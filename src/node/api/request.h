@@ -77,6 +77,8 @@ bool request_program_ready(const struct request *request, struct slice hash, uin
 void request_list_files(const struct request *request);
 bool request_mentions_ready(const struct request *request, const Log__Entry *command); /* in values of any type */
 #define REQUEST_HELD_BYTES_MAX (64U << 20) /* of all requests that wait like this */
+/* Holds the request until files_resume gets the returned token, and then handles it again. */
+uint64_t request_hold(const struct request *request);
 struct text *request_pack(const Clusterd__Wire__Request *message);
 /* request_images.c: the same for the digests of a registration's images. */
 bool request_images_ready(const struct request *request, const struct registration *registration);

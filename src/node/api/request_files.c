@@ -38,10 +38,10 @@ struct text *request_pack(const Clusterd__Wire__Request *message)
 	return text;
 }
 
-static void hold(const struct request *request, struct file_ids *files)
+static struct file_wait wait_of(const struct request *request)
 {
 	bool forwarded = (request->connection & NODE_PEER_CONNECTION) != 0;
-	const struct file_wait wait = {
+	return (struct file_wait){
 		.resume = resume,
 		.member = forwarded ? request->connection & ~NODE_PEER_CONNECTION : request->node->id,
 		.connection = request->connection,
@@ -49,7 +49,18 @@ static void hold(const struct request *request, struct file_ids *files)
 		.message = request_pack(request->message),
 		.payload = text_create(request->payload),
 	};
+}
+
+static void hold(const struct request *request, struct file_ids *files)
+{
+	const struct file_wait wait = wait_of(request);
 	files_hold(request->node, files, &wait);
+}
+
+uint64_t request_hold(const struct request *request)
+{
+	const struct file_wait wait = wait_of(request);
+	return files_add_wait(request->node, &wait);
 }
 
 static bool are_ready(const struct request *request, struct file_ids *take_files)

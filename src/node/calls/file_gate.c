@@ -166,6 +166,11 @@ void node_image_resolved(struct node *node, uint64_t token, const struct image_r
 	resume_held(node, held, failure);
 }
 
+void files_resume(struct node *node, uint64_t token)
+{
+	node_image_resolved(node, token, NULL, NULL);
+}
+
 void files_forget(struct node *node, uint64_t connection)
 {
 	struct held *held;

@@ -118,6 +118,8 @@ bool volume_import_is_valid(struct slice name);
 /* A volume is identified by a job's name, its own name and a task's number. A shared one has this in place of the job's
  * name, which no job can have, and the number 0. */
 #define SHARED_VOLUME_JOB "all-jobs"
+/* Compose mounts an empty volume at this path only to keep services on one node. */
+#define COMPOSE_ANCHOR_PATH "/.compose-node"
 
 static inline struct slice volume_job_name(const struct job_volume *volume, struct slice job)
 {

@@ -84,5 +84,11 @@ must up --wait --abandon-volume own --abandon-volume "$(grep -o 'app_bind-data[a
 project "$web" "$moved"
 must up --wait
 ok "a volume is left behind only once"
+must exec db sh -c 'echo newer >/data/rows'
+must up --wait --scale db=0
+ok "scaling to 0 leaves no volume behind"
+must up --wait
 must down
+project "$web"
+has "the services before a down still count" "$(said up --wait)" "--abandon-volume app_bind-storage"
 finish

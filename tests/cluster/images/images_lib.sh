@@ -102,7 +102,9 @@ task() {
 	printf 'job t { type = batch retries = 0 %s }
 		process T() -> Text { job = t stdout = text }
 		workflow Main() -> Text { T() }\n' "$1" >task.flow
-	ctl run task.flow 2>&1 | plain
+	local earlier # The job has one name, and each use may drop the volumes of the last.
+	mapfile -t earlier < <(value "SELECT DISTINCT '--abandon-volume=' || name FROM volume" | grep '^--')
+	ctl run "${earlier[@]}" task.flow 2>&1 | grep -av '^warning: --abandon-volume' | plain
 }
 # service NAME SETTINGS [OPTION...]: an entry point that ignores signals needs a short `stop_grace` or `init = true`.
 service() {

@@ -39,11 +39,11 @@ web wiki wiki "route = [{host: \"wiki.internal\", path: \"/wiki\", port: \"http\
 for pair in twin:shop.example.com dotted:.example.com gap:a..example.com forbidden:forbidden.example.com blog:blog.example.com mail:mail.example.com; do
 	job_file idle "job ${pair%:*} { type = service  exec = [\"true\"]  on = \"absent\"  ports = [\"http\"]
 		route = {host: \"${pair#*:}\", port: \"http\"} }"
-	of a job run idle.flow >/dev/null 2>&1
+	{ of a process register idle.flow && of a job start "${pair%:*}"; } >/dev/null 2>&1 # `job run` refuses a taken route.
 done
 job_file idle 'job later { type = service  exec = ["true"]  on = "absent"  ports = ["http"]
 	route = [{host: "shop.example.com", path: "/", port: "http"}, {host: "shop.example.com.", path: "//API", port: "http"}] }'
-of a job run idle.flow >/dev/null 2>&1
+{ of a process register idle.flow && of a job start later; } >/dev/null 2>&1
 acme+=(--trusted-proxy 127.0.0.0/8)
 timeout=$((2 * slowness))m of a ingress enable "${acme[@]}" || fail "the ingress does not start"
 same "the health URL answers for any host" "$(get http://10.0.0.1/.well-known/clusterd/health)" ok

@@ -30,8 +30,11 @@ same "HTTP leads to the port for HTTPS" "$(get -w '%{redirect_url}' http://shop.
 same "unless the ports are forwarded" "$(get -w '%{redirect_url}' -H 'Host: shop.test' http://shop.test:8080/v1)" https://shop.test/v1
 
 routes="$(route shop /v2 web), $(route all / web), $(route all /v2 web), $(route blog / web)"
+of a job stop blog --wait >/dev/null # An update cannot take the route of an active job.
 site shop broken web "$routes, {host: \"marker.test\", redirect: \"https://shop.test\"}"
 until_true "an update fails" rollout_is failed
+of a job start blog >/dev/null && settle blog
+until_true "the younger job is back" serves https://blog.test:8443/v1/a blog
 until_true "the ingress knows of it" get -f https://marker.test:8443/
 same "a route that it has dropped is still served" "$(get https://shop.test:8443/v1/a)" one
 same "and so is one whose port it has renamed" "$(get https://all.test:8443/v1/a)" one

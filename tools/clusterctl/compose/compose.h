@@ -174,8 +174,9 @@ int compose_apply(struct compose *compose, bool waits);
 /* Tells the translator what the project's mounts are in the cluster, and translates again if that can matter. */
 int compose_learn_mounts(struct compose *compose);
 int compose_record_source(struct compose *compose, const char *volume, const char *source);
-/* Refuses to go on if no service would mount a written volume any longer. */
-int compose_check_abandoned(struct compose *compose);
+/* Refuses to go on if the project has volumes, and the cluster is too old to keep them from being left behind. */
+int compose_need_volume_check(struct compose *compose);
+struct compose_words compose_renewed_volumes(struct compose *compose); /* This is `renewed` of a VolumeCheck. */
 /* Warns of the services that have only a copy of a path to which the one-off job can write. */
 int compose_name_readers(struct compose *compose);
 

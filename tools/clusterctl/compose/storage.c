@@ -479,8 +479,8 @@ int compose_prepare_storage(struct compose *compose)
 		if (compose_will_run(compose, job) && (code = check_externals(compose, job)) == EXIT_DONE)
 			code = compose_check_sharing(compose, job);
 	}
-	if (code == EXIT_DONE)
-		code = compose_check_abandoned(compose);
+	if (code == EXIT_DONE && compose->selected.count > 0)
+		code = compose_need_volume_check(compose);
 	if (code == EXIT_DONE && (code = compose_choose_nodes(compose, &homes)) == EXIT_DONE)
 		code = import_all(compose, &homes);
 	if (code == EXIT_DONE && (code = compose_retranslate(compose)) == EXIT_DONE && !compose->dry_run)

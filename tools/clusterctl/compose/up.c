@@ -205,7 +205,7 @@ static const struct compose_job *job_named(const struct compose_project *project
 }
 
 /* The selected services without a replica, and with --remove-orphans those that the file no longer has. */
-static int find_removals(struct compose *compose, struct compose_words *ret_services)
+static int find_removals(struct compose *compose, struct compose_words *ret_services, struct compose_words *ret_dropped)
 {
 	bool removes_orphans = GIVEN(compose, "--remove-orphans");
 	struct compose_words cells;
@@ -222,6 +222,8 @@ static int find_removals(struct compose *compose, struct compose_words *ret_serv
 			        service);
 		else if (is_orphan || (job != NULL && job->text[0] == '\0' && compose_is_selected(compose, job)))
 			compose_words_add(ret_services, &compose->arena, service);
+		if (is_orphan && (!runs || removes_orphans))
+			compose_words_add(ret_dropped, &compose->arena, service);
 	}
 	return code;
 }
@@ -257,12 +259,14 @@ static struct compose_words named_or_all(const struct compose *compose)
 static int send_project(struct compose *compose, struct buffer *ret_json)
 {
 	Clusterd__Wire__ProjectChange change = CLUSTERD__WIRE__PROJECT_CHANGE__INIT;
+	Clusterd__Wire__VolumeCheck check = CLUSTERD__WIRE__VOLUME_CHECK__INIT;
 	struct project_files files = {.change = &change};
 	struct buffer text = BUFFER_EMPTY;
 	struct compose_words running = {0};
 	struct compose_words removed = {0};
+	struct compose_words dropped = {0};
 	bool is_up = compose->input.one_off == NULL;
-	int code = is_up ? find_removals(compose, &removed) : compose_read_revision(compose);
+	int code = is_up ? find_removals(compose, &removed, &dropped) : compose_read_revision(compose);
 	if (code == EXIT_DONE && !is_up)
 		code = leave_running(compose, &running);
 	if (!is_up)
@@ -279,6 +283,10 @@ static int send_project(struct compose *compose, struct buffer *ret_json)
 	change.services = compose_names(running, &change.n_services);
 	change.remove = compose_names(removed, &change.n_remove);
 	change.volumes = compose_names(compose->project.volumes, &change.n_volumes);
+	change.volume_check = &check;
+	check.abandoned = compose_names(compose->input.abandoned, &check.n_abandoned);
+	check.renewed = compose_names(compose_renewed_volumes(compose), &check.n_renewed);
+	check.dropped = compose_names(dropped, &check.n_dropped);
 	if (GIVEN(compose, "--force-recreate"))
 		change.recreate = compose_names(named_or_all(compose), &change.n_recreate);
 	if (code == EXIT_DONE)

@@ -2,6 +2,7 @@
 #include "command.h"
 #include "exec.h"
 #include "logs.h"
+#include "abandon_flag.h"
 #include "pack/exclude_flag.h"
 
 static const struct command_line commands[] = {
@@ -76,6 +77,7 @@ static const struct command_line commands[] = {
 			{
 				{"--wait", NULL, NULL, "wait for the jobs to finish"},
 				EXCLUDE_FLAG,
+				ABANDON_FLAG,
 			},
 		.run = run_job_run,
 	},

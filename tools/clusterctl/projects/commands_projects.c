@@ -1,6 +1,7 @@
 /* The commands listed under "Projects". Help, completion, the manual page and the reference are generated from this table. */
 #include "commands_projects.h"
 
+#include "abandon_flag.h"
 #include "pack/exclude_flag.h"
 
 /* clang-format off */
@@ -11,7 +12,7 @@
 	{"--no-wait", NULL, NULL, "do not wait until the services are ready"}
 #define CONSENT_FLAGS \
 	{"--skip", NULL, "JOB", "count this batch job as completed instead of running it; may be repeated"}, \
-	{"--abandon-volume", NULL, "NAME", "let a job stop mounting this volume; may be repeated"}, \
+	ABANDON_FLAG, \
 	{"--adopt", NULL, NULL, "also take names without an owner whose definitions differ"}
 /* clang-format on */
 

@@ -1,5 +1,6 @@
 /* The commands listed under "Workflows". Help, completion, the manual page and the reference are generated from this table. */
 #include "command.h"
+#include "abandon_flag.h"
 #include "pack/exclude_flag.h"
 
 #define PRIORITY_FLAG \
@@ -79,6 +80,7 @@ static const struct command_line commands[] = {
 				NAMED_ARGUMENT_FLAGS,
 				START_FLAGS,
 				EXCLUDE_FLAG,
+				ABANDON_FLAG,
 			},
 		.run = run_run,
 		.takes_bytes = true,
@@ -94,6 +96,7 @@ static const struct command_line commands[] = {
 			{
 				{"--check", NULL, NULL, "check the files without registering them"},
 				EXCLUDE_FLAG,
+				ABANDON_FLAG,
 			},
 		.run = run_register,
 	},

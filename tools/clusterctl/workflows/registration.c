@@ -301,6 +301,18 @@ static int refuse_sources(const char *diagnostics, int code, struct error *error
 	return error_set(error, code, "nothing was registered");
 }
 
+/* A last line without a line end sums the others up, so it becomes the error if it fits. */
+static int refuse_conflicts(const char *lines, struct error *error)
+{
+	char summary[ERROR_TEXT_SIZE]; /* `lines` may be the error's own text. */
+	const char *last = strrchr(lines, '\n') + 1;
+	if (*last == '\0')
+		return refuse_sources(lines, ERR_CONFLICT, error);
+	bool fits = snprintf(summary, sizeof summary, "%s", last) < (int)sizeof summary;
+	fprintf(stderr, "%.*s\n", fits ? (int)(last - lines - 1) : (int)strlen(lines), lines);
+	return error_set(error, ERR_CONFLICT, "%s", fits ? summary : "nothing was registered");
+}
+
 /* Each source gets the attachments, and with them the versions, that it would get if it were registered alone. */
 static int visit_by_source(struct parcel *parcel, int (*visit)(struct parcel *parcel, const char *name))
 {
@@ -382,6 +394,8 @@ static int send_parcel(struct context *context, struct parcel *parcel, struct bu
 	                                                                   : REQUEST_WITH(register_, &parcel->message);
 	int code = parcel->message.run_jobs ? parts_send(context, request, &reply) : try_ask(context, request, &reply);
 	const char *text = client_whole_text(context->client, &context->error);
+	if (code == ERR_CONFLICT && strchr(text, '\n') != NULL)
+		return refuse_conflicts(text, &context->error);
 	if (code != 0 && strchr(text, '\n') != NULL)
 		return refuse_sources(text, code, &context->error);
 	if (code == ERR_NOT_FOUND && parcel->message.run_jobs && !has_token(parcel, "job", 1))
@@ -405,6 +419,15 @@ static void parcel_init(struct parcel *parcel, struct context *context, size_t c
 	parcel->message.files = arena_alloc(&parcel->arena, count * sizeof *parcel->message.files);
 }
 
+static void add_abandoned(struct parcel *parcel)
+{
+	const struct arguments *arguments = parcel->context->arguments;
+	Clusterd__Wire__Register *message = &parcel->message;
+	message->abandon_volumes = arena_alloc(&parcel->arena, ((size_t)arguments->given_count + 1) * sizeof(char *));
+	FLAG_EACH (given, arguments, "--abandon-volume")
+		message->abandon_volumes[message->n_abandon_volumes++] = unconst(given->value);
+}
+
 static int register_paths(struct context *context, const char *const *paths, size_t count, enum registration_mode mode,
                           Clusterd__Wire__ProjectChange *change, struct buffer *ret_json)
 {
@@ -413,6 +436,8 @@ static int register_paths(struct context *context, const char *const *paths, siz
 	parcel_init(&parcel, context, count, mode);
 	parcel.message.project = change;
 	parcel.is_applied = change != NULL;
+	if (change == NULL)
+		add_abandoned(&parcel);
 	if (change != NULL && flag_given(context->arguments, "--message"))
 		parcel.message.commit = unconst(flag_value(context->arguments, "--message"));
 	for (size_t i = 0; i < count && code == 0; i++)
@@ -442,6 +467,7 @@ int register_for_run(struct context *context, const struct arguments *arguments,
 {
 	struct parcel parcel;
 	int code = read_run_files(context, arguments, REGISTRATION_ONLY, &parcel);
+	add_abandoned(&parcel);
 	if (code == 0)
 		code = send_parcel(context, &parcel, ret_json);
 	arena_finish(&parcel.arena);

@@ -46,6 +46,7 @@ void changes_finish(struct changes *changes)
 {
 	mem_free(changes->definitions.all);
 	mem_free(changes->jobs.all);
+	mem_free(changes->departed.all);
 	buffer_finish(&changes->secrets);
 	buffer_finish(&changes->refusals);
 }
@@ -273,15 +274,15 @@ static bool write_volume(const struct writer *writer, const struct definition *j
 	return true;
 }
 
-/* Whether the job gets another volume at the same path. It then loses this one, even if another job mounts it. */
-static bool is_displaced(const struct job_volume *volume, const struct definition *after)
+const struct job_volume *volume_successor(const struct job_volume *volume, const struct definition *after)
 {
 	for (uint32_t i = 0; after != NULL && after->kind == DEFINITION_JOB && i < after->job->volume_count; i++) {
 		const struct job_volume *other = &after->job->volumes[i];
 		if (slice_equal(other->path, volume->path))
-			return other->shared != volume->shared || !slice_equal(other->name, volume->name);
+			return other->shared != volume->shared || !slice_equal(other->name, volume->name) ? other
+			                                                                                  : NULL;
 	}
-	return false;
+	return NULL;
 }
 
 static void write_left_volumes(struct writer *writer, const struct planned *change, struct name_map *used)
@@ -291,11 +292,11 @@ static void write_left_volumes(struct writer *writer, const struct planned *chan
 		const struct job *job = job_named(writer->machine, before->name);
 		uint32_t end = job != NULL && job->count > 0 ? job->count : before->job->count;
 		if (!name_map_add(used, buffer_slice(&writer->key), before) &&
-		    !is_displaced(&before->job->volumes[i], change->after)) {
+		    volume_successor(&before->job->volumes[i], change->after) == NULL) {
 			if (job != NULL && change->after != NULL && !before->job->volumes[i].shared)
 				write_volume(writer, before, i, next_count(writer, change->after), job->count, true);
 		} else if (write_volume(writer, before, i, 0, end, true) && writer->changes->leaves_volume != NULL) {
-			writer->changes->leaves_volume(writer->changes->context, change, before->job->volumes[i].name);
+			writer->changes->leaves_volume(writer->changes->context, change, &before->job->volumes[i]);
 		}
 	}
 }
@@ -311,6 +312,8 @@ static void write_volumes(struct writer *writer)
 		if (name_map_get(&writer->jobs, subject(change)->name) == NULL && strcmp(change->word, "released") != 0)
 			changes_add(&all, change->before, change->after, change->word);
 	}
+	EACH_CHANGE (change, writer->changes->departed)
+		changes_add(&all, change->before, change->after, change->word);
 	json_begin_array(writer->json, "volumes");
 	EACH_CHANGE (change, all) {
 		add_keys(writer, volume_key, change->after, NULL, &used);
@@ -356,6 +359,8 @@ void changes_write(const struct machine *machine, struct changes *changes, struc
 	write_claims(&writer, "routes", route_key);
 	write_claims(&writer, "ports", port_key);
 	write_lines(json, "secrets", &changes->secrets);
+	if (changes->conclude != NULL)
+		changes->conclude(changes->context);
 	write_lines(json, "refusals", &changes->refusals);
 	json_end_object(json);
 	json_write_bool(json, "changes",

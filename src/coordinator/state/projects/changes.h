@@ -20,13 +20,15 @@ struct change_list {
 struct changes {
 	struct change_list definitions; /* only those that change */
 	struct change_list jobs;        /* also those that stay unchanged */
+	struct change_list departed;    /* the services that `down` has stopped, and that `up` now drops */
 	struct buffer secrets;          /* the names of those that change, one on each line */
 	struct buffer refusals;         /* one on each line */
 	unsigned refusal_count;
 	bool resets_scales;
 	bool refuses_routes; /* that other jobs have */
 	/* If not NULL, this is told of each volume that a job leaves behind. It may add a refusal. */
-	void (*leaves_volume)(void *context, const struct planned *job, struct slice volume);
+	void (*leaves_volume)(void *context, const struct planned *job, const struct job_volume *volume);
+	void (*conclude)(void *context); /* If not NULL, this may add refusals after all others. */
 	void *context;
 	bool has_details; /* diffs and attachments */
 };
@@ -38,6 +40,9 @@ void changes_add(struct change_list *list, const struct definition *before, cons
 /* Adds a definition as added or changed, unless the two are the same. */
 void changes_add_version(struct changes *changes, const struct definition *before, const struct definition *after);
 void changes_refuse(struct changes *changes, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Returns the other volume that `after` mounts at this one's path, or NULL. The job then loses sight of this volume, even if
+ * it is still mounted elsewhere. */
+const struct job_volume *volume_successor(const struct job_volume *volume, const struct definition *after);
 /* Writes the members `plan` and `changes`. This may add refusals. */
 void changes_write(const struct machine *machine, struct changes *changes, struct json_writer *json);
 void changes_finish(struct changes *changes);

@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "coordinator/state/jobs/conflicts.h"
+#include "coordinator/state/projects/guard.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -140,7 +141,7 @@ static int run(struct plan *plan, struct buffer *diagnostics)
 	int code = catalog_project_read(plan->machine->catalog, to_slice(change->name), &project);
 	plan->is_strict = change->action == PROJECT_REVERT ? project.is_strict : change->strict;
 	plan->ends_strictness = change->action == PROJECT_UP && project.is_strict && !change->strict;
-	plan->changes.refuses_routes = change->action == PROJECT_APPLY || plan->is_strict;
+	plan->changes.refuses_routes = change->action == PROJECT_APPLY || plan->is_strict || plan->guard != NULL;
 	json_begin_object(&plan->json, NULL);
 	json_begin_array(&plan->json, "services");
 	if (code == 0)
@@ -150,6 +151,8 @@ static int run(struct plan *plan, struct buffer *diagnostics)
 	json_write_uint(&plan->json, "revision", project.revision);
 	if (plan->reverted_to != 0)
 		json_write_uint(&plan->json, "reverted_to", plan->reverted_to);
+	if (code == 0 && plan->guard != NULL)
+		guard_note_project(plan);
 	project_finish(&project);
 	buffer_finish(&plan->summary);
 	plan->project = NULL;
@@ -166,11 +169,19 @@ static void end_response(struct plan *plan, struct buffer *diagnostics)
 	changes_finish(&plan->changes);
 }
 
-/* The client of `up` checks this itself, because it can ask the nodes whether a volume has only imported files. */
-static void judge_left_volume(void *context, const struct planned *job, struct slice volume)
+/* The state machine of release 0.11 has its own rule for `apply`, which the stored entries of that release need. */
+static bool judges_apply(const struct plan *plan)
+{
+	return command_is_apply(plan->command) && plan->machine->version < FEATURE_LEFT_VOLUMES;
+}
+
+static void judge_left_volume(void *context, const struct planned *job, const struct job_volume *mount)
 {
 	struct plan *plan = context;
 	const Log__ProjectChange *change = plan->change;
+	struct slice volume = mount->name;
+	if (plan->guard != NULL)
+		guard_judge(plan->guard, job, mount);
 	char *fact = mem_format("job %.*s leaves its volume %.*s behind, with its data", SLICE_ARGS(job->before->name),
 	                        SLICE_ARGS(volume));
 	if (change->action == PROJECT_REVERT && plan->is_strict && change->revert_to == 0)
@@ -178,9 +189,9 @@ static void judge_left_volume(void *context, const struct planned *job, struct s
 		               plan->reverted_to);
 	else if (change->action == PROJECT_REVERT)
 		buffer_format(plan->volume_warnings, "warning: %s\n", fact);
-	else if (change->action == PROJECT_APPLY && CHANGE_NAMES(change, remove, volume))
+	else if (judges_apply(plan) && CHANGE_NAMES(change, remove, volume))
 		plan->abandoned++;
-	else if (change->action == PROJECT_APPLY && job->after != NULL)
+	else if (judges_apply(plan) && job->after != NULL)
 		changes_refuse(&plan->changes, "%s; keep that name, or add --abandon-volume %.*s", fact,
 		               SLICE_ARGS(volume));
 	mem_free(fact);
@@ -192,17 +203,35 @@ static void write_plan(struct plan *plan, struct buffer *diagnostics, struct jso
 	plan->changes.leaves_volume = judge_left_volume;
 	plan->changes.context = plan;
 	changes_write(plan->machine, &plan->changes, json);
-	if (command_is_apply(plan->command) && plan->abandoned < plan->command->register_->project->n_remove)
+	if (judges_apply(plan) && plan->abandoned < plan->command->register_->project->n_remove)
 		buffer_append_string(diagnostics, "warning: --abandon-volume names a volume that is not left behind\n");
 }
 
-int project_plan(struct machine *machine, const Log__Entry *command, const struct registration *trial,
-                 struct buffer *diagnostics, struct buffer *out, struct error *error)
+static void conclude(void *context)
 {
-	struct plan plan = {machine, command, .trial = trial, .changes.has_details = true, .json.out = out};
-	int code = run(&plan, diagnostics);
-	write_plan(&plan, diagnostics, &plan.json);
-	end_response(&plan, diagnostics);
+	struct plan *plan = context;
+	guard_conclude(plan->guard, &plan->changes, plan->guard_warnings);
+}
+
+int project_plan(struct machine *machine, const Log__Entry *command, const struct registration *trial,
+                 struct guard *guard, struct buffer *diagnostics, struct buffer *out, struct error *error)
+{
+	struct buffer unused = BUFFER_EMPTY;
+	struct buffer repeated = BUFFER_EMPTY; /* The real run gives these warnings again. */
+	struct buffer *notes = out != NULL ? diagnostics : &repeated;
+	struct plan plan = {machine,
+	                    command,
+	                    .trial = trial,
+	                    .guard = guard,
+	                    .changes.has_details = out != NULL,
+	                    .json.out = out != NULL ? out : &unused};
+	int code = run(&plan, notes);
+	plan.changes.conclude = conclude;
+	plan.guard_warnings = diagnostics;
+	write_plan(&plan, notes, &plan.json);
+	end_response(&plan, notes);
+	buffer_finish(&repeated);
+	buffer_finish(&unused);
 	*error = plan.refusal;
 	return code != 0 ? error_set(error, code, "%s", catalog_error(machine->catalog)) : error->code;
 }

@@ -27,6 +27,8 @@ struct plan {
 	struct changes changes;
 	bool is_strict;
 	bool ends_strictness;
+	struct guard *guard; /* Only the leader's own dry run has one. */
+	struct buffer *guard_warnings;
 	struct buffer *volume_warnings;
 	size_t abandoned;        /* how many of the volumes that `apply` may leave behind it does */
 	struct buffer summary;   /* of the definitions that `apply` has changed */
@@ -49,6 +51,11 @@ void plan_stop(struct plan *plan, struct project_service *service, enum project_
 /* apply.c */
 int plan_apply(struct plan *plan, struct buffer *diagnostics);
 int plan_save_apply(struct plan *plan);
+
+/* guard.c. The first needs the project as the command leaves it, and the second ends the guard's work. */
+void guard_note_project(struct plan *plan);
+void guard_conclude(struct guard *guard, struct changes *changes, struct buffer *diagnostics);
+void guard_judge(struct guard *guard, const struct planned *job, const struct job_volume *volume);
 
 /* skips.c */
 size_t plan_skip_count(const struct plan *plan); /* Their names are the `services` of the change. */

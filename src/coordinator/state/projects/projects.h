@@ -26,9 +26,11 @@ bool command_is_apply(const Log__Entry *command);
 void command_print_sources(const Log__Entry *command, struct buffer *files, struct buffer *attachments);
 /* Refuses more definitions than the project of this command may have. */
 int project_check_size(const Log__Entry *command, const struct registration *trial, struct error *error);
-/* The response to a dry run of `up` or `apply`, whose files were compiled into `trial`. It changes nothing. */
+/* The response to a dry run of `up` or `apply`, whose files were compiled into `trial`. It changes nothing. If `out` is
+ * NULL, it only finds the refusals of the guard (guard.h). */
+struct guard;
 int project_plan(struct machine *machine, const Log__Entry *command, const struct registration *trial,
-                 struct buffer *diagnostics, struct buffer *out, struct error *error);
+                 struct guard *guard, struct buffer *diagnostics, struct buffer *out, struct error *error);
 
 int apply_project(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
 /* The job has been run or stopped by another command, which a step that still waits must not undo. */

@@ -13,6 +13,7 @@
 #include "coordinator/network_aliases.h"
 #include "coordinator/problems/notice.h"
 #include "coordinator/state/jobs/job_builds.h"
+#include "node/api/requests/left_volumes.h"
 #include "node/api/requests/requests_projects.h"
 #include "node/calls/calls.h"
 #include "lang/hidden_lines.h"
@@ -141,7 +142,8 @@ static int check_notice_names(const struct request *request, const struct regist
 }
 
 /* The registration is tried before it is proposed, so that what the log gets is accepted as a rule. When it is only to be
- * checked, this is the answer. False: it was refused, which was answered, or it waits for a registry. */
+ * checked, this is the answer. False: it was refused, which was answered, or it waits for a registry or for
+ * the nodes of volumes. */
 static bool check_registration(const struct request *request, const Log__Entry *command, struct buffer *names,
                                struct buffer *warnings)
 {
@@ -199,7 +201,10 @@ static bool check_registration(const struct request *request, const Log__Entry *
 		else if (code == 0 && (body->run_jobs || command->register_->project != NULL))
 			code = check_jobs(node, &registration, body->check_build, command_is_apply(command), &error);
 		if (code == 0 && plans_project)
-			respond_project_plan(request, command, &registration, &diagnostics);
+			plan_warn_of_placement(node, &registration, &diagnostics);
+		if (code == 0 && (plans_project || (!body->plan && !body->check_only)))
+			waits = !request_passes_guard(request, command, &registration,
+			                              plans_project ? &diagnostics : warnings);
 		if (code != 0)
 			buffer_clear(&diagnostics); /* warnings only */
 		for (uint32_t i = 0; i < registration.count; i++)

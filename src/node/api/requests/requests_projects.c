@@ -6,6 +6,7 @@
 #include "base/utf8.h"
 #include "coordinator/state/projects/projects.h"
 #include "node/api/namespaces.h"
+#include "node/api/requests/left_volumes.h"
 #include "workflow/jobs/job.h"
 
 #define AWAITED_SIZE_MAX 65536
@@ -92,19 +93,6 @@ static void compare_secrets(const struct request *request, struct arena *arena, 
 	respond_text(request, keep(arena, &text));
 }
 
-void respond_project_plan(const struct request *request, const Log__Entry *command, const struct registration *trial,
-                          struct buffer *diagnostics)
-{
-	struct buffer text = BUFFER_EMPTY;
-	struct error error;
-	plan_warn_of_placement(request->node, trial, diagnostics);
-	if (project_plan(request->node->machine, command, trial, diagnostics, &text, &error) != 0)
-		request_refuse(request, error.code, "%s", error.text);
-	else
-		respond_names(request, buffer_slice(&text));
-	buffer_finish(&text);
-}
-
 /* Returns what is wrong with the fields, or NULL. `files` is NULL for `change_project`. */
 static const char *find_fault(const Clusterd__Wire__ProjectChange *body, const char *name,
                               const Clusterd__Wire__Register *files)
@@ -182,14 +170,15 @@ void request_project(const struct request *request)
 			.volumes = to_bytes(keep(&arena, &volumes)), .awaited = to_bytes(awaited));
 	Log__Entry command = LOG_ENTRY(BODY_REGISTER(.project = &change), .audit = &LOG_AUDIT(.object = change.name));
 	struct buffer warnings = BUFFER_EMPTY;
-	if (!applies && body->dry_run)
-		respond_project_plan(request, &command, &(struct registration){0}, &warnings);
-	else if (!applies)
-		request_propose(request, &command);
-	else if (request->message->apply_project->check_only && request->message->apply_project->n_files == 0)
+	if (!applies) {
+		if (body->action != PROJECT_UP ||
+		    request_passes_guard(request, &command, &(struct registration){0}, &warnings))
+			request_propose_warning(request, &command, buffer_slice(&warnings));
+	} else if (request->message->apply_project->check_only && request->message->apply_project->n_files == 0) {
 		compare_secrets(request, &arena, &change);
-	else if (add_secrets(request, &arena, &change))
+	} else if (add_secrets(request, &arena, &change)) {
 		request_register_as(request, command);
+	}
 	buffer_finish(&warnings);
 	arena_finish(&arena);
 }

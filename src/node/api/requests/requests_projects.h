@@ -4,8 +4,6 @@
 
 #include "node/api/handlers.h"
 
-void respond_project_plan(const struct request *request, const Log__Entry *command, const struct registration *trial,
-                          struct buffer *diagnostics);
 /* project_revert.c: handles the request again as an `apply` of the files of an earlier revision. */
 void request_revert_applied(const struct request *request);
 /* project_revert.c. If the command repeats the files of the revision to which it reverts, it gets that revision's registrar. */
