@@ -15,6 +15,11 @@ add_custom_command(OUTPUT ${generated}/wire_versions.h
 add_custom_command(OUTPUT ${generated}/log_macros.h ${generated}/log_checks.h
   COMMAND ${CMAKE_COMMAND} -DINPUT=log.proto -DOUTPUT=${generated} -P log_macros.cmake
   WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR} DEPENDS log.proto log_macros.cmake VERBATIM)
+set(table ${PROJECT_SOURCE_DIR}/src/wire/request_table.h)
+add_custom_command(OUTPUT ${generated}/request_fields.h
+  COMMAND ${CMAKE_COMMAND} -DINPUT=wire.proto -DTABLE=${table} -DOUTPUT=${generated}/request_fields.h -P request_fields.cmake
+  WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR} DEPENDS wire.proto ${table} request_fields.cmake VERBATIM)
+list(APPEND sources ${generated}/request_fields.h)
 list(APPEND sources ${generated}/wire_versions.h ${generated}/log_macros.h ${generated}/log_checks.h)
 add_library(clusterd_proto STATIC ${sources})
 target_include_directories(clusterd_proto PUBLIC ${CMAKE_CURRENT_BINARY_DIR})

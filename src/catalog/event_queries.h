@@ -20,8 +20,8 @@
 
 /* The first ?2 events after ?1. The history has no index on seq, which would slow down every workflow. Instead, a binary
  * search finds the first instance that started after event ?1. The events can only belong to instances that were still
- * unfinished when the one before it started, and that are at most ?2 instances later. In a scoped query
- * (scoped_query.h), only main.pi_instance has indexes, and pi_history drops the candidates that are out of scope. */
+ * unfinished when the one before it started, and that are at most ?2 instances later. For a scope
+ * (viewer_views.h), only main.pi_instance has indexes, and pi_history drops the candidates that are out of scope. */
 #define MID_ID "(low + high) / 2"
 #define MID_IS_EARLIER \
 	"(SELECT (SELECT min(seq) FROM pi_history WHERE instance = i.id) FROM pi_instance AS i" \
@@ -45,7 +45,7 @@
 	" SELECT " columns " FROM page CROSS JOIN pi_event WHERE instance = id AND seq = position"
 #define EVENTS_OF_ALL_WITH(columns) EVENTS_OF_PAGE("main.pi_instance", columns) " ORDER BY seq"
 #define EVENTS_OF_ALL EVENTS_OF_ALL_WITH(EVENT_COLUMNS)
-/* The role `view` cannot name the schema `main`. */
+/* The role `view` and the callers in a namespace cannot name the schema `main`. */
 #define PUBLIC_EVENTS_OF_ALL EVENTS_OF_PAGE("pi_instance", EVENT_COLUMNS) " ORDER BY seq"
 
 /* The key with which an event's instance started. Releases before 0.7 did not record that, so its present key is used. */

@@ -1,4 +1,4 @@
-/* How the rows of each table lead to a namespace, for namespace_views.c.
+/* How the rows of each table lead to a namespace, for viewer_views.c.
  *
  *   X(table, link, columns that are stored names, columns that mention such names, whether it is about all work)
  *
@@ -22,6 +22,11 @@
 #define BY_JOB(X, table) X(table, OF_JOB, "", "", true)
 
 #define OPEN_TABLES " meta setting node node_restart call_indexing partition quota "
+
+/* A scope or a link hides the rows of other instances in these tables and views, and limits no others. The copy of a view
+ * in a namespace reads other tables, so step_result is listed for reused_call. */
+#define SCOPED_TABLES " pi_instance request stream pi_call pi_history pi_usage reused_call step_result pi_event signal" \
+	" value_types published instance_parent instance_label instance_deadline instance_fork "
 
 #define NAMESPACE_TABLES(X) \
 	X("namespace", "t.name || '~' = calling_prefix() OR NOT calling_confined()", "", "", false) \

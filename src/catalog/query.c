@@ -4,7 +4,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "catalog/functions.h"
-#include "catalog/public_views.h"
+#include "catalog/viewer_views.h"
 #include "catalog/statement.h"
 #include "catalog/tables/file_references.h"
 #include "os/clock.h"
@@ -49,7 +49,7 @@ struct query_reader {
 	struct functions functions;
 	bool (*unwanted)(const void *context);
 	const void *context;
-	bool is_public; /* It has the views of public_views.c. */
+	bool is_public; /* The views of viewer_views.c hide all its tables. */
 	struct query_viewer viewer;
 };
 
@@ -155,7 +155,7 @@ static void find_temporary(struct query_reader *reader)
 int query_reader_open_for(const char *catalog_path, const struct query_viewer *viewer, struct query_reader **ret_reader,
                           struct error *error)
 {
-	bool is_public = query_viewer_kind(viewer) != 0;
+	bool is_public = viewer_views_hide_all(viewer);
 	sqlite3 *database;
 	int result = sqlite_open_file(catalog_path, SQLITE_OPEN_READONLY, NULL, &database, error);
 	if (result != 0)
@@ -179,8 +179,8 @@ int query_reader_open_for(const char *catalog_path, const struct query_viewer *v
 	                        "PRAGMA cache_size = -1024; PRAGMA temp_store = FILE;"
 	                        "PRAGMA mmap_size = 0; SELECT count(*) FROM sqlite_schema",
 	                        NULL, NULL, NULL);
-	if (code == SQLITE_OK && is_public)
-		code = public_views_create(database, &reader->viewer);
+	if (code == SQLITE_OK && query_viewer_kind(viewer) != 0)
+		code = viewer_views_create(database, &reader->viewer);
 	if (code == SQLITE_OK)
 		code = sqlite3_exec(database, "PRAGMA query_only = ON", NULL, NULL, NULL);
 	if (code != SQLITE_OK) {
@@ -408,7 +408,7 @@ static int find_statement(struct query_reader *reader, const char *sql, msec tim
 	}
 	sqlite3_stmt *statement = NULL;
 	struct buffer rewritten = BUFFER_EMPTY;
-	int result = reader->is_public ? public_views_rewrite(sql, &rewritten, error) : 0;
+	int result = reader->is_public ? viewer_views_rewrite(sql, &rewritten, error) : 0;
 	if (result == 0)
 		result = prepare(reader, reader->is_public ? buffer_string(&rewritten) : sql, time_limit, &statement,
 		                 error);

@@ -10,6 +10,10 @@ struct query_viewer {
 	char person[PERSONAL_OWNER_MAX + 1]; /* It may also read the private columns of this user's work. */
 	char namespace[NAMESPACE_MAX + 1];   /* It reads only the rows of this namespace, without their prefix. */
 	bool is_confined;                    /* It does not read the tables that are about all namespaces. */
+	/* These two hide the other instances, and their rows in other tables. They hide nothing else, so such a viewer
+	 * may run only the statements of clusterd itself. */
+	const char *workflows; /* It reads the instances of these (records/name_patterns.h). NULL means all. */
+	uint64_t instance;     /* It reads only this instance. 0 means all. */
 };
 
 /* The viewers of one kind need the same views, and so can share a connection. */
@@ -19,16 +23,21 @@ enum {
 	VIEWS_OF_PREFIX = 4,
 	VIEWS_OF_PERSON = 7,
 	VIEWS_UNCONFINED = 8, /* The viewer has chosen its namespace, and could as well read any other. */
-	VIEW_KINDS = 16,
+	VIEWS_OF_SCOPE = 16,
+	VIEWS_OF_INSTANCE = 32, /* It is never combined with another. */
+	VIEW_KINDS = 33,
 };
 
 static inline unsigned query_viewer_kind(const struct query_viewer *viewer)
 {
+	unsigned kind = (viewer->is_public ? VIEWS_PUBLIC : 0U) | (viewer->workflows != nullptr ? VIEWS_OF_SCOPE : 0U);
+	if (viewer->instance != 0)
+		return VIEWS_OF_INSTANCE;
 	if (viewer->namespace[0] == '\0')
-		return viewer->is_public ? VIEWS_PUBLIC : 0;
+		return kind;
 	if (viewer->person[0] != '\0')
 		return VIEWS_OF_PERSON;
-	return (viewer->is_public ? VIEWS_PUBLIC : 0U) | (viewer->is_confined ? 0U : VIEWS_UNCONFINED) |
+	return kind | (viewer->is_confined ? 0U : VIEWS_UNCONFINED) |
 	       (strcmp(viewer->namespace, NAMESPACE_DEFAULT) == 0 ? VIEWS_OF_DEFAULT : VIEWS_OF_PREFIX);
 }
 

@@ -142,7 +142,7 @@
 	OTHER("worker_build", "Builds with their numbers of tasks and instances") \
 	OTHER("workload", "Tasks and steps that run or wait")
 
-/* The columns that the role `view` and personal tokens can read (public_views.c). A column that is not listed is private,
+/* The columns that the role `view` and personal tokens can read (viewer_views.c). A column that is not listed is private,
  * and reads as NULL. A table that is not listed appears empty. The catalog's views follow from their tables.
  *
  *   X(table, public columns, the condition under which the private columns of the row `t` can be read)

@@ -5,32 +5,20 @@
 #include "executor/calls/kept_directories.h"
 #include "executor/tasks/task_namespace.h"
 #include "executor/tasks/task_personal.h"
+#include "wire/request.h"
 
 /* Returns 0 for a request that names no task, which no personal token may make here. */
 static uint64_t allocation_of(const Clusterd__Wire__Request *request)
 {
-	switch (request->body_case) {
-	case CLUSTERD__WIRE__REQUEST__BODY_BEGIN_EXEC:
-		return request->begin_exec->allocation;
-	case CLUSTERD__WIRE__REQUEST__BODY_READ_OUTPUT:
-		return request->read_output->allocation;
-	case CLUSTERD__WIRE__REQUEST__BODY_SIGNAL_TASK:
-		return request->signal_task->allocation;
-	case CLUSTERD__WIRE__REQUEST__BODY_LIST_PROCESSES:
-		return request->list_processes->allocation;
-	default:
-		return 0;
-	}
+	const ProtobufCFieldDescriptor *field;
+	const uint64_t *id = request_body_field(request, "allocation", &field);
+	return id != nullptr ? *id : 0;
 }
 
 static bool names_foreign_task(struct host *host, const Clusterd__Wire__Request *request, struct slice prefix)
 {
 	uint64_t id = allocation_of(request);
-	if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_ATTACH_TASK)
-		id = request->attach_task->allocation;
-	else if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_FETCH_TASK_FILES)
-		id = request->fetch_task_files->allocation;
-	else if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_READ_OUTPUT && id == 0)
+	if (request->body_case == CLUSTERD__WIRE__REQUEST__BODY_READ_OUTPUT && id == 0)
 		return request->read_output->usage_of_job != 0 &&
 		       allocations_job_is_foreign(host->allocations, request->read_output->usage_of_job, prefix);
 	for (size_t i = 0; request->body_case == CLUSTERD__WIRE__REQUEST__BODY_DELETE_TASK_FILES &&

@@ -2,6 +2,7 @@
  * token is one of the node's credentials, or a login token that a browser got for a single-use code. A login has the
  * role of the credential that asked for the code, and ends with it. */
 #include "http/internal.h"
+#include "wire/actions.h"
 #include "net/address.h"
 #include "overlay/protocol.h"
 #include "wire/crypto/login_token.h"
@@ -155,6 +156,26 @@ enum request_permission route_permission(const struct route *route)
 	               : request_type_find(route->request)->permission;
 }
 
+/* A route is open to the scoped tokens that may send its request. The node checks the names and ids in that request, but
+ * it trusts the route's SQL to read only the tables that a scope limits (catalog/namespace_list.h). */
+static unsigned route_tokens(const struct route *route)
+{
+	if (route->request == 0)
+		return route->permission == PERMISSION_ANY ? FOR_SCOPES : route->tokens;
+	if (route->request == BODY(CONTROL) && route->action != 0 &&
+	    request_action_find(route->request, route->action)->scopes_cannot != nullptr)
+		return FOR_ROLES;
+	unsigned tokens = request_type_find(route->request)->tokens;
+	return route->tokens != 0 || (tokens & FOR_SOME_ROUTES) != 0 ? route->tokens & tokens : tokens;
+}
+
+bool route_allows(const struct route *route, enum token_role role)
+{
+	if (!token_role_is_scoped(role))
+		return token_role_allows(role, route_permission(route));
+	return (route_tokens(route) & (role == TOKEN_ROLE_APP ? FOR_APP : FOR_WORKER)) != 0;
+}
+
 /* The node checks each native request again. This check comes first, so that a refused request does no work. */
 static bool check_role(struct exchange *exchange, const struct credential *credential)
 {
@@ -163,11 +184,11 @@ static bool check_role(struct exchange *exchange, const struct credential *crede
 	struct error error;
 	if (route == NULL || route_allows(route, credential->role))
 		return true;
-	if (credential_is_of_job(credential) && route_allows(route, TOKEN_ROLE_APP))
+	/* A job is a client too. The node refuses the few requests that only an application may send. */
+	if (token_role_is_scoped(credential->role) &&
+	    (route_tokens(route) &
+	     (request_tokens_of_scope(credential) | (credential_is_of_job(credential) ? FOR_APP : 0))) != 0)
 		return true;
-	if (credential->kind == CREDENTIAL_TASK && credential->role == TOKEN_ROLE_APP &&
-	    strcmp(route->name, "getStatus") == 0)
-		return true; /* for a job with `keys`; see node/api/scope_rules.c */
 	snprintf(what, sizeof what, "%s %s", route->method, route->path);
 	if (token_role_is_scoped(credential->role))
 		token_scope_deny(credential, what, &error);

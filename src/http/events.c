@@ -95,8 +95,9 @@ static void leave_group(struct event_stream *stream)
 
 static bool see_the_same(const struct event_stream *one, const struct event_stream *other)
 {
-	return (!one->scoped && !other->scoped && one->without_values == other->without_values) ||
-	       memcmp(one->exchange->identity, other->exchange->identity, TOKEN_IDENTITY_SIZE) == 0;
+	return strcmp(one->exchange->namespace, other->exchange->namespace) == 0 &&
+	       ((!one->scoped && !other->scoped && one->without_values == other->without_values) ||
+	        memcmp(one->exchange->identity, other->exchange->identity, TOKEN_IDENTITY_SIZE) == 0);
 }
 
 static void join_group(struct event_stream *stream)
@@ -254,7 +255,9 @@ static void write_page(struct exchange *exchange, const Clusterd__Wire__Response
 static void read_page(struct exchange *exchange)
 {
 	struct event_stream *stream = exchange->state;
-	const char *of_all = stream->without_values ? PUBLIC_EVENTS_OF_ALL : EVENTS_OF_ALL;
+	/* The events that a namespace hides would look like gaps. So that stream fails once there is a second one. */
+	bool is_filtered = stream->without_values || (exchange->namespace[0] != '\0' && !stream->reports_gaps);
+	const char *of_all = is_filtered ? PUBLIC_EVENTS_OF_ALL : EVENTS_OF_ALL;
 	struct query query = query_begin("");
 	arena_reset(&exchange->arena); /* It holds only the previous query. */
 	query_add_number(exchange, &query, stream->instance != 0 ? EVENTS_OF_ONE : of_all, stream->last_seq);
@@ -422,13 +425,25 @@ static void found_position(struct exchange *exchange, const Clusterd__Wire__Resp
 	stream_create(exchange);
 }
 
+static bool refuse_gaps(struct exchange *exchange, const Clusterd__Wire__Error *error)
+{
+	if (error->code == ERR_DENIED)
+		reply_invalid(exchange, "gaps needs the events of all instances; repeat it without a namespace");
+	return error->code == ERR_DENIED;
+}
+
 static void get_events(struct exchange *exchange)
 {
 	bool all = parameter_find(exchange, "instance") == NULL;
 	struct query query = query_begin(all ? "SELECT max(value) FROM meta WHERE key = 'history_seq'"
 	                                     : "SELECT 0 FROM pi_instance");
+	/* The node refuses the schema `main` exactly if the namespace hides something. */
+	bool needs_main = all && exchange->namespace[0] != '\0' && parameter_number(exchange, "gaps") != 0;
+	if (needs_main)
+		buffer_append_string(&query.sql, " AND EXISTS (SELECT 1 FROM main.meta)");
 	query_filter(exchange, &query, "WHERE id = ?", "instance");
 	query_send(exchange, &query, 1, found_position);
+	exchange->native.failed = needs_main ? refuse_gaps : nullptr;
 }
 
 /* clang-format off */

@@ -208,7 +208,7 @@ const struct credential *auth_find_credential(struct http *http, const char *hea
 bool list_has_name(const char *list, struct slice name); /* in any case; the list has commas, and may be NULL or * */
 bool is_same_origin(const char *origin, const char *host);
 enum request_permission route_permission(const struct route *route);
-bool route_allows(const struct route *route, enum token_role role); /* scoped_routes.c */
+bool route_allows(const struct route *route, enum token_role role);
 
 /* link_auth.c */
 int link_options_check(const struct http_options *options, struct error *error);

@@ -205,7 +205,7 @@ const struct route lock_routes[] = {
 	{"POST", "/v1/locks/{name*}/release", "releaseLock", "Release a lock, or leave its queue", release,
 	 .request = BODY(DELETE_KEY), .parameters = PARAMETERS(NAME, LEASE)},
 	{"POST", "/v1/elections/{name}/campaign", "campaign", "Join an election and wait to lead; repeat it to keep waiting",
-	 campaign, .request = BODY(PUT), .response = "{held:boolean,key:string,token:integer?}",
+	 campaign, .request = BODY(PUT), .tokens = FOR_ROLES, .response = "{held:boolean,key:string,token:integer?}",
 	 .parameters = PARAMETERS(PATH("name", AS_TEXT, "The name of the election"), WAIT, LEASE,
 		MEMBER("value", AS_TEXT, "What observers see while this candidate leads"))},
 	{.method = NULL},

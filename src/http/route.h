@@ -6,7 +6,7 @@
 #include "base/buffer.h"
 #include "http/routes/schemas.h"
 #include "proto/wire.pb-c.h"
-#include "wire/crypto/credential.h"
+#include "wire/request.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -49,7 +49,7 @@ struct route {
 	const char *name; /* the OpenAPI operation id */
 	const char *summary;
 	void (*handle)(struct exchange *exchange);
-	/* The row of wire/request_table.h that the route stands for, which gives its kind and permission. 0: it has none. */
+	/* The row of wire/request_table.h that the route stands for, which gives its kind and who may use it. 0: it has none. */
 	uint32_t request;
 	uint32_t action; /* The field `action` of the request gets this value; see wire/actions.h. */
 	const struct parameter *parameters;
@@ -61,6 +61,7 @@ struct route {
 	const char *response_header;        /* optional; with "Location", the response is a redirect */
 	const char *second_header;          /* optional; a response may lack it */
 	enum request_permission permission; /* if it has no request, or needs more than that does */
+	unsigned tokens;                    /* If it is not 0, it narrows the request's FOR_ bits for scoped tokens. */
 	bool is_public;                     /* it needs no token */
 	bool takes_instance_key;            /* its handler gets key:KEY as the text of `id`, unresolved */
 	bool any_host;                      /* it reveals and changes nothing, so Host and Origin are not checked */

@@ -656,7 +656,7 @@ uint32_t workers_count(const struct http *http)
 /* clang-format off */
 const struct route worker_routes[] = {
 	{"POST", "/v1/workers/poll", "poll", "Hand in results and heartbeats, and wait for calls and cancellations", handle_poll,
-	 .permission = PERMISSION_WORK, .passed_on = "output",
+	 .permission = PERMISSION_WORK, .tokens = FOR_WORKERS, .passed_on = "output",
 	 .response = "{calls:[Assignment{call:string,process:string,version:integer,input:object,instance:integer,ref:integer,"
 	             "attempt:integer,timeout_ms:integer,heartbeat_ms:integer,started_ms?:integer,traceparent?:string,"
 	             "args_types?:any,lineage?:string,retries_left?:integer,crashes?:integer,no_function?:boolean}],cancel:[string],"

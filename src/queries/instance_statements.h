@@ -1,5 +1,5 @@
 /* The SQL with which clusterctl reads instances. A node runs no other SQL for the client of an `app` token, and limits
- * these statements to the token's workflows (catalog/scoped_query.h). List a new one in instance_statements.c.
+ * these statements to the token's workflows (catalog/viewer_views.h). List a new one in instance_statements.c.
  *
  * A node of the previous release refuses a statement that is new or changed. A command that has worked without that
  * statement must then still work, as tests/compat/scoped_commands.sh checks. */

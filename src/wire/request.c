@@ -1,6 +1,9 @@
 /* The properties of requests, from the rows of request_table.h. */
 #include "wire/request.h"
+#include "base/json.h"
+#include "proto/request_fields.h"
 #include "proto/wire_versions.h"
+#include "records/part.h"
 #include "wire/request_table.h"
 #include "workflow/jobs/backup_jobs.h"
 
@@ -51,8 +54,9 @@ static bool members_blocks(const Clusterd__Wire__Request *request)
 	return request->members->seen != 0;
 }
 
-#define TYPE(type, kind, route, permission, blocks, ...) \
-	[BODY(type)] = {WIRE_REQUEST_##type, REQUEST_##kind, ROUTE_##route, blocks, PERMISSION_##permission},
+#define TYPE(type, kind, route, permission, reach, tokens, blocks, ...) \
+	[BODY(type)] = {WIRE_REQUEST_##type, REQUEST_##kind, ROUTE_##route, blocks, \
+	                PERMISSION_##permission, REACH_##reach, tokens},
 static const struct request_type types[] = {REQUEST_TYPES(TYPE)};
 
 const struct request_type *request_type_find(uint32_t number)
@@ -62,7 +66,8 @@ const struct request_type *request_type_find(uint32_t number)
 
 const struct request_type *request_type_of(const Clusterd__Wire__Request *request)
 {
-	static const struct request_type unknown = {"unknown", 1, REQUEST_READ, ROUTE_THIS_NODE, never, PERMISSION_ANY};
+	static const struct request_type unknown = {"unknown", 1, REQUEST_READ, ROUTE_THIS_NODE, never,
+	                                            PERMISSION_ANY, REACH_CLUSTER, FOR_ROLES};
 	const struct request_type *type = request_type_find(request->body_case);
 	return type != NULL ? type : &unknown;
 }
@@ -99,6 +104,13 @@ enum request_permission request_permission(const Clusterd__Wire__Request *reques
 	return request_type_of(request)->permission;
 }
 
+unsigned request_tokens_of_scope(const struct credential *credential)
+{
+	if (credential->role == TOKEN_ROLE_APP)
+		return credential->kind == CREDENTIAL_TASK ? FOR_APP | FOR_APP_TASK : FOR_APP;
+	return credential_is_of_job(credential) ? FOR_JOB : FOR_WORKER;
+}
+
 const void *request_body_field(const Clusterd__Wire__Request *request, const char *name,
                                const ProtobufCFieldDescriptor **ret_field)
 {
@@ -106,7 +118,8 @@ const void *request_body_field(const Clusterd__Wire__Request *request, const cha
 		&clusterd__wire__request__descriptor, request->body_case);
 	const char *message;
 	*ret_field = protobuf_c_message_descriptor_get_field_by_name(body->descriptor, name);
-	assert(*ret_field != NULL);
+	if (*ret_field == nullptr)
+		return nullptr;
 	memcpy(&message, (const char *)request + body->offset, sizeof message);
 	return message + (*ret_field)->offset;
 }
@@ -117,4 +130,102 @@ uint64_t request_named_node(const Clusterd__Wire__Request *request)
 	const uint64_t *node = request_body_field(request, "node", &field);
 	assert(field->type == PROTOBUF_C_TYPE_UINT64);
 	return *node;
+}
+
+/* --- the names and ids in a request --- */
+
+#define SHARED_VOLUMES "all-jobs"
+#define IS(message, type) ((message)->descriptor == &clusterd__wire__##type##__descriptor)
+#define NAMED_FIELD(descriptor, number, kind) {&descriptor, number, kind},
+
+static const struct named_field {
+	const ProtobufCMessageDescriptor *message;
+	uint32_t number;
+	enum field_kind kind;
+} fields[] = {REQUEST_NAMED_FIELDS(NAMED_FIELD)};
+
+struct walk {
+	named_field_visitor *visit;
+	void *context;
+};
+
+static enum field_kind kind_of_part(const Clusterd__Wire__Part *part)
+{
+	if (part->kind == PART_SECRET || part->kind == PART_VOLUME || part->kind == PART_STOP ||
+	    part->kind == PART_RESTART)
+		return FIELD_NAME;
+	return part->kind == PART_TOKEN ? FIELD_TOKEN : FIELD_TEXT;
+}
+
+/* A shared volume has the prefix in its own name, and any other in that of its job. */
+static bool needs_prefix(char *const *text, char *const *job, char *const *user)
+{
+	bool is_shared = (*job)[0] == '\0' || strcmp(*job, SHARED_VOLUMES) == 0;
+	return text == user || (text == job) != is_shared;
+}
+
+static bool visit_text(const struct walk *walk, const ProtobufCMessage *message, enum field_kind kind, char **text)
+{
+	const Clusterd__Wire__Part *part = (const Clusterd__Wire__Part *)message;
+	const Clusterd__Wire__VolumeFiles *files = (const Clusterd__Wire__VolumeFiles *)message;
+	long long id;
+	if (IS(message, part) && text == &part->name)
+		kind = kind_of_part(part);
+	else if (IS(message, watch_keys) && ((const Clusterd__Wire__WatchKeys *)message)->prefix)
+		kind = FIELD_PREFIX;
+	else if (IS(message, start_job) && json_integer(slice_of(*text), 1, INT64_MAX, &id) == 0)
+		return walk->visit(walk->context, FIELD_JOB, NULL, (uint64_t)id);
+	else if ((IS(message, lookup_topic) || IS(message, subscribe)) && (*text)[0] == '$')
+		return true; /* It is a service of the node. */
+	else if (IS(message, volume_files) && !needs_prefix(text, &files->job, &files->user))
+		return true;
+	else if (IS(message, change_volume) &&
+	         !needs_prefix(text, &((const Clusterd__Wire__ChangeVolume *)message)->job, NULL))
+		return true;
+	return ((*text)[0] == '\0' && kind != FIELD_PREFIX) || walk->visit(walk->context, kind, text, 0);
+}
+
+static const struct named_field *find_field(const ProtobufCMessage *message, uint32_t number)
+{
+	for (const struct named_field *field = fields; field < fields + sizeof fields / sizeof *fields; field++) {
+		if (field->message == message->descriptor && field->number == number)
+			return field;
+	}
+	return NULL;
+}
+
+static bool visit_message(const struct walk *walk, const ProtobufCMessage *message)
+{
+	bool goes_on = true;
+	for (unsigned i = 0; message != NULL && i < message->descriptor->n_fields && goes_on; i++) {
+		const ProtobufCFieldDescriptor *field = &message->descriptor->fields[i];
+		const void *quantifier = (const char *)message + field->quantifier_offset;
+		void *values = (char *)(uintptr_t)message + field->offset;
+		bool is_repeated = field->label == PROTOBUF_C_LABEL_REPEATED;
+		bool may_be_named = field->type == PROTOBUF_C_TYPE_STRING || field->type == PROTOBUF_C_TYPE_UINT64;
+		const struct named_field *named = may_be_named ? find_field(message, field->id) : NULL;
+		size_t count = is_repeated ? *(const size_t *)quantifier
+		                           : (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) == 0 ||
+		                                     *(const uint32_t *)quantifier == field->id;
+		values = is_repeated ? *(void **)values : values;
+		for (size_t k = 0; k < count && goes_on; k++) {
+			if (field->type == PROTOBUF_C_TYPE_MESSAGE)
+				goes_on = visit_message(walk, ((ProtobufCMessage **)values)[k]);
+			else if (named != NULL && field->type == PROTOBUF_C_TYPE_STRING)
+				goes_on = visit_text(walk, message, named->kind, (char **)values + k);
+			else if (named != NULL && ((uint64_t *)values)[k] != 0)
+				goes_on = walk->visit(walk->context, named->kind, NULL, ((uint64_t *)values)[k]);
+		}
+	}
+	return goes_on;
+}
+
+bool request_visit_fields(const Clusterd__Wire__Request *request, named_field_visitor *visit, void *context)
+{
+	const struct walk walk = {visit, context};
+	bool goes_on = visit_text(&walk, &request->base, FIELD_TEXT, (char **)(uintptr_t)&request->idempotency_key);
+	for (size_t i = 0; i < request->n_parts && goes_on; i++)
+		goes_on = visit_message(&walk, &request->parts[i]->base);
+	/* All members of the union are pointers to messages. */
+	return goes_on && (request->body_case == 0 || visit_message(&walk, (const ProtobufCMessage *)request->start));
 }

@@ -1,11 +1,17 @@
 # Tests of the HTTP API against real nodes. They use only Python's standard library.
+add_executable(send_requests send_requests.c)
+target_link_libraries(send_requests PRIVATE clusterd_client)
 file(GLOB scripts CONFIGURE_DEPENDS test_*.py)
 foreach(script ${scripts})
   cmake_path(GET script STEM name)
   string(REPLACE "test_" "http/" name ${name})
+  set(sender)
+  if(name STREQUAL http/boundaries)
+    set(sender SEND_REQUESTS=$<TARGET_FILE:send_requests>)
+  endif()
   add_test(NAME ${name}
     COMMAND ${own_network} ${CMAKE_COMMAND} -E env CLUSTERD=$<TARGET_FILE:clusterd> CLUSTERCTL=$<TARGET_FILE:clusterctl>
-            python3 -B ${script})
+            ${sender} python3 -B ${script})
   set_tests_properties(${name} PROPERTIES TIMEOUT 200)
 endforeach()
 # It requires that its floods cause no election, which only holds while the nodes have the processors to themselves.
@@ -49,3 +55,5 @@ add_test(NAME http/generated_resume_40
           SEEDS=${first_seed}-${last_seed} python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/test_generated_resume.py)
 set_tests_properties(http/generated_resume_40 PROPERTIES TIMEOUT 1200)
 set_tests_properties(http/generated_files http/stored_files PROPERTIES TIMEOUT 400)
+add_test(NAME http/undecided_requests
+  COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/undecided_requests.sh ${CMAKE_COMMAND} ${PROJECT_SOURCE_DIR})

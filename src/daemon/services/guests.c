@@ -9,6 +9,7 @@
 #include "process/supervisor.h"
 #include "process/terminal.h"
 #include "net/stream.h"
+#include "records/namespace.h"
 #include "records/personal_job.h"
 #include "wire/pool_users.h"
 
@@ -40,6 +41,7 @@ struct guest {
 	struct guests *guests;
 	uint64_t connection;
 	char person[PERSONAL_OWNER_MAX + 1]; /* A personal token of this user has begun it. It is empty for other callers. */
+	char namespace[NAMESPACE_MAX + 1];   /* The caller that has begun it had chosen this, or none. */
 	struct child *child;
 	struct pool_claim claim; /* An attached task has none, and neither has a step within its task's allowance. */
 	uint64_t allocation; /* not 0: the command is this task itself, and there is no child */
@@ -361,11 +363,13 @@ static const char *person_of(const Clusterd__Wire__Request *request)
 	return request->caller != NULL ? request->caller->user : "";
 }
 
-/* All clients of another node share one connection, so the connection alone does not tell people apart. */
+/* All clients of another node share one connection, so the connection alone does not tell people or namespaces
+ * apart. Personal tasks are in no namespace. */
 static bool is_own_session(const struct guest *guest, uint64_t connection, const Clusterd__Wire__Request *request)
 {
 	return (guest->connection == connection || guest->is_step) &&
-	       strcmp(guest->person, person_of(request)) == 0;
+	       strcmp(guest->person, person_of(request)) == 0 &&
+	       (guest->person[0] != '\0' || strcmp(guest->namespace, request->namespace_name) == 0);
 }
 
 /* The scheduler limits the CPUs of a node's tasks, and thus also these sessions. */
@@ -377,13 +381,16 @@ static bool allows_step(const struct guests *guests, uint64_t allocation)
 	return count < GUEST_STEPS_PER_CPU * allocations_personal_cpus(guests->allocations, allocation);
 }
 
-static struct guest *guest_create(struct guests *guests, uint64_t id, uint64_t connection, uint64_t allocation)
+static struct guest *guest_create(struct guests *guests, uint64_t id, uint64_t connection, uint64_t allocation,
+                                  const Clusterd__Wire__Request *request)
 {
 	struct guest *guest = mem_zero(sizeof *guest);
 	guest->id = id;
 	guest->guests = guests;
 	guest->connection = connection;
 	guest->allocation = allocation;
+	snprintf(guest->person, sizeof guest->person, "%s", person_of(request));
+	snprintf(guest->namespace, sizeof guest->namespace, "%s", request->namespace_name);
 	guest->heard = loop_now(guests->loop);
 	guest->out.guest = guest->err.guest = guest;
 	if (guests->all == NULL)
@@ -392,9 +399,11 @@ static struct guest *guest_create(struct guests *guests, uint64_t id, uint64_t c
 	return guest;
 }
 
-static int attach(struct guests *guests, const Clusterd__Wire__ContinueExec *body, const char *person,
-                  struct guest **ret_guest, struct error *error)
+static int attach(struct guests *guests, const Clusterd__Wire__Request *request, struct guest **ret_guest,
+                  struct error *error)
 {
+	const Clusterd__Wire__ContinueExec *body = request->attach_task;
+	const char *person = person_of(request);
 	/* The node may not know the task yet. The client then gets ERR_NOT_FOUND below, and asks again. */
 	if (person[0] != '\0' && !allocations_has_ended(guests->allocations, body->allocation) &&
 	    allocations_check_person(guests->allocations, body->allocation, slice_of(person), error) != 0)
@@ -409,8 +418,7 @@ static int attach(struct guests *guests, const Clusterd__Wire__ContinueExec *bod
 		close(streams.descriptors[i]);
 	}
 	if (code == 0) {
-		*ret_guest = guest_create(guests, body->exec, 0, body->allocation);
-		snprintf((*ret_guest)->person, sizeof(*ret_guest)->person, "%s", person);
+		*ret_guest = guest_create(guests, body->exec, 0, body->allocation, request);
 		connect_command(*ret_guest, body->terminal, ours);
 	}
 	return code;
@@ -444,11 +452,10 @@ static void begin(struct guests *guests, uint64_t connection, uint32_t stream, c
 		refuse(guests, connection, stream, &error);
 		return;
 	}
-	guest = guest_create(guests, body->exec, connection, 0);
+	guest = guest_create(guests, body->exec, connection, 0, request);
 	guest->claim = claim;
 	guest->beside = body->allocation;
 	guest->is_step = is_step;
-	snprintf(guest->person, sizeof guest->person, "%s", person_of(request));
 	if (start(guest, body, command, &error) == 0) {
 		answer(guest, connection, stream);
 		return;
@@ -483,7 +490,7 @@ static void go_on(struct guests *guests, uint64_t connection, uint32_t stream, c
 	const Clusterd__Wire__ContinueExec *body = attaches ? request->attach_task : request->continue_exec;
 	struct error error = {0};
 	struct guest *guest = find(guests, body->exec);
-	if (attaches && guest == NULL && attach(guests, body, person_of(request), &guest, &error) != 0) {
+	if (attaches && guest == NULL && attach(guests, request, &guest, &error) != 0) {
 		refuse(guests, connection, stream, &error);
 		return;
 	}

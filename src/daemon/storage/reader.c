@@ -59,6 +59,7 @@ struct reader_job {
 	char **parameters;
 	char *parameter_types;
 	struct query_viewer viewer;
+	char *workflows; /* The viewer points to this copy. */
 	size_t parameter_count;
 	uint32_t row_limit;
 	msec time_limit;
@@ -135,6 +136,7 @@ static void job_destroy(struct reader_job *job)
 	mem_free(job->parameters);
 	mem_free(job->parameter_types);
 	mem_free(job->sql);
+	mem_free(job->workflows);
 	mem_free(job->copy_path);
 	catalog_view_close(job->view);
 	source_leave(job->source);
@@ -363,6 +365,8 @@ int reader_query(struct reader *reader, uint64_t connection, uint32_t stream, co
 	job->sql = mem_string(query->sql);
 	job->parameter_types = mem_string(query->parameter_types != NULL ? query->parameter_types : "");
 	job->viewer = query->viewer;
+	if (query->viewer.workflows != nullptr)
+		job->viewer.workflows = job->workflows = mem_string(query->viewer.workflows);
 	job->parameter_count = query->parameter_count;
 	job->parameters = mem_array(query->parameter_count, sizeof *job->parameters);
 	for (size_t i = 0; i < query->parameter_count; i++)

@@ -237,7 +237,7 @@ static void get_events(struct exchange *exchange)
 /* clang-format off */
 const struct route chunk_routes[] = {
 	{"GET", "/v1/instances/{id}/streams", "listStreams", "List the streams of an instance", get_streams,
-	 .request = BODY(QUERY), .permission = PERMISSION_READ,
+	 .request = BODY(QUERY), .permission = PERMISSION_READ, .tokens = FOR_CLIENTS,
 	 .response = STREAM_LIST, .parameters = PARAMETERS(INSTANCE, AFTER_STREAM, CONSISTENCY)},
 	{"GET", "/v1/instances/{id}/streams/{name}", "followChunks", "Follow a stream as Server-Sent Events", get_events,
 	 .request = BODY(READ_CHUNKS), .response = "text/event-stream",

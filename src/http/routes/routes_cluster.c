@@ -346,6 +346,7 @@ const struct route cluster_routes[] = {
 	 .response = "{id:integer,name:string,cluster_id:string,state:" NODE_STATE_SHAPE ","
 	             "term:integer,primaries:[string],secondaries:[string]}"},
 	{"GET", "/v1/status", "getStatus", "Show this node's state and counters", handle_native, .request = BODY(STATUS),
+	 .tokens = FOR_APP_TASK,
 	 .response = STATUS_SHAPE},
 	{"GET", "/v1/members", "listMembers", "List the members as this node sees them", list_members, .request = BODY(MEMBERS),
 	 .response = LIST_OF(MEMBER_SHAPE),

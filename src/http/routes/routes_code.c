@@ -137,13 +137,15 @@ static void get_published(struct exchange *exchange)
 /* clang-format off */
 const struct route code_routes[] = {
 	{"GET", "/v1/instances/{id}/published", "listPublished", "List the latest values that an instance has published",
-	 get_published, .request = BODY(QUERY), .permission = PERMISSION_READ, .response = PUBLISHED_LIST,
+	 get_published, .request = BODY(QUERY), .permission = PERMISSION_READ, .tokens = FOR_CLIENTS,
+	 .response = PUBLISHED_LIST,
 	 .parameters = PARAMETERS(INSTANCE, QUERY("after", AS_TEXT, "The `next` of the previous page"), CONSISTENCY)},
 	{"POST", "/v1/instances/{id}/move", "moveInstance", "Try to move an instance to the current build of its worker job",
 	 handle_native, .request = BODY(MOVE_INSTANCE),
 	 .parameters = PARAMETERS(INSTANCE, MEMBER("force", AS_BOOL, "Even if signals are queued for it", .field = "force"))},
 	{"GET", "/v1/instances/{id}/journal", "readJournal", "Read the journal of a workflow that is a function",
-	 handle_native, .request = BODY(READ_JOURNAL), .permission = PERMISSION_READ, .response = JOURNAL_SHAPE,
+	 handle_native, .request = BODY(READ_JOURNAL), .permission = PERMISSION_READ, .tokens = FOR_CLIENTS,
+	 .response = JOURNAL_SHAPE,
 	 .parameters = PARAMETERS(INSTANCE, AFTER,
 		QUERY("parameters", AS_TEXT, "As in a poll; 409 if they do not fit the instance", .field = "parameters"))},
 	{.method = NULL},
@@ -154,7 +156,8 @@ const struct route worker_query_routes[] = {
 	 .response = "{items:[Worker{id:string,node:string?,host:string?,pid:integer?,processes:[string],concurrency:integer,"
 	             "running:integer,activations:integer}]}"},
 	{"GET", "/v1/workers/journal", "readJournalOfCall", "Read the journal that a worker needs for one of its calls",
-	 read_journal_of_call, .request = BODY(READ_JOURNAL), .permission = PERMISSION_WORK, .response = JOURNAL_SHAPE,
+	 read_journal_of_call, .request = BODY(READ_JOURNAL), .permission = PERMISSION_WORK, .tokens = FOR_WORKERS,
+	 .response = JOURNAL_SHAPE,
 	 .parameters = PARAMETERS(QUERY("worker", AS_TEXT, "The id that the worker polls with"),
 		QUERY("call", AS_TEXT, "An activation or a run that it was given"), AFTER)},
 	{.method = NULL},

@@ -380,7 +380,7 @@ const struct route definition_routes[] = {
 	 .response = REGISTRATION_SHAPE,
 	 .parameters = PARAMETERS(QUERY("check", AS_BOOL, "Only check them", .field = "check_only"), ABANDON, SOURCE_PATH)},
 	{"POST", "/v1/declarations", "declare", "Declare the steps and workflows that are functions in a worker", declare,
-	 .request = BODY(REGISTER),
+	 .request = BODY(REGISTER), .tokens = FOR_WORKERS,
 	 .body = "{steps?:" DECLARATIONS_SHAPE ",workflows?:" DECLARATIONS_SHAPE ",newest?:boolean,pinned?:[string],"
 	         "move?:{*:(automatic|never)}}",
 	 .response = REGISTRATION_SHAPE,
@@ -403,7 +403,8 @@ const struct route definition_routes[] = {
 	{"POST", "/v1/definitions/{name}/resume", "resumeProcess", "Resume a paused process", handle_native,
 	 .request = BODY(PAUSE_PROCESS), .parameters = PARAMETERS(PROCESS)},
 	{"GET", "/v1/limits", "getLimits", "Show the size above which an SDK moves a value to a file", get_limits,
-	 .request = BODY(INSPECT), .permission = PERMISSION_READ_OR_WORK, .response = "{value_max:integer}"},
+	 .request = BODY(INSPECT), .permission = PERMISSION_READ_OR_WORK, .tokens = FOR_SCOPES,
+	 .response = "{value_max:integer}"},
 	{"POST", "/v1/jobs", "runJobs", "Register jobs and run them" BUNDLE_HELP, run_jobs,
 	 .request = BODY(REGISTER), .body = "text/plain", .other_body = BUNDLE_SHAPE,
 	 .response = "{jobs:[" JOB_CHANGE_SHAPE "]," DIAGNOSTICS "," PLAN_MEMBERS "}",

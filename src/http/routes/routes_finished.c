@@ -80,7 +80,7 @@ static void find_finished(struct exchange *exchange)
 /* clang-format off */
 const struct route finished_routes[] = {
 	{"POST", "/v1/finished/{kind}", "findFinished", "Tell which of many instances, requests or jobs have finished",
-	 find_finished, .request = BODY(QUERY), .permission = PERMISSION_READ,
+	 find_finished, .request = BODY(QUERY), .permission = PERMISSION_READ, .tokens = FOR_CLIENTS,
 	 .response = "{items:[{id:integer,outcome:{id:integer,state:string,result?:any,value?:any,types?:any}?}]}",
 	 .parameters = PARAMETERS(PATH("kind", AS_TEXT, "instances, requests or jobs"),
 		MEMBER("ids", AS_ARRAY, "At most 1,000 ids", .required = true, .shape = "[integer]"), CONSISTENCY)},

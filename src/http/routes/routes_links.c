@@ -331,7 +331,7 @@ const struct route link_routes[] = {
 		MEMBER("signal", AS_TEXT, "The signal that it sends; without one it is a read link", .field = "signal"),
 		SIGNAL_KEY)},
 	{"POST", "/v1/workflows/{name}/links", "createStartLink", "Create a link that starts a workflow for each webhook",
-	 create_link, .request = BODY(CREATE_LINK), .response = CREATED,
+	 create_link, .request = BODY(CREATE_LINK), .tokens = FOR_ROLES, .response = CREATED,
 	 .parameters = PARAMETERS(PATH("name", AS_TEXT, "The name of the workflow", .field = "workflow"), TTL("no limit"),
 		MEMBER("credentials", AS_BOOL, "Also pass on the headers Authorization and Cookie", .field = "credentials"))},
 	{"POST", "/v1/workers/links", "createCallLink", "Create a signal link for the instance of a worker's call",

@@ -148,7 +148,7 @@ const struct route request_routes[] = {
 		QUERY("ref", AS_NUMBER, "Refuse it unless the call with this number still waits for it", .field = "ref"),
 		QUERY("key", AS_TEXT, "The key of its signal, as JSON", .field = "key"), WAIT, ENVELOPE("`value` and `types`"))},
 	{"GET", "/v1/instances/{id}/requests", "listRequests", "List the requests of an instance and their replies",
-	 get_requests, .request = BODY(QUERY), .permission = PERMISSION_READ,
+	 get_requests, .request = BODY(QUERY), .permission = PERMISSION_READ, .tokens = FOR_CLIENTS,
 	 .response = LIST_OF("WorkflowRequest{id:integer,instance:integer,name:string,state:" REQUEST_STATE_SHAPE
 	                     ",received:boolean,value:any,error:" REQUEST_ERROR_SHAPE "?,created_ms:integer,finished_ms:integer?}"),
 	 .parameters = PARAMETERS(INSTANCE,

@@ -432,7 +432,8 @@ static void bulk_action(struct exchange *exchange)
 /* clang-format off */
 const struct route selection_routes[] = {
 	{"GET", "/v1/instance-counts", "countInstances", "Count the instances that match a filter", count_instances,
-	 .request = BODY(QUERY), .response = "InstanceCount{count:integer,cursor?:string,groups?:[{value:string?,count:integer}]}",
+	 .request = BODY(QUERY), .tokens = FOR_CLIENTS,
+	 .response = "InstanceCount{count:integer,cursor?:string,groups?:[{value:string?,count:integer}]}",
 	 .parameters = PARAMETERS(FILTER_PARAMETERS,
 		QUERY("by", AS_TEXT, "Also give the 100 largest groups by state, process or error"),
 		QUERY("action", AS_TEXT, "Only instances to which this bulk action would apply"), CONSISTENCY)},

@@ -34,7 +34,7 @@ const struct route usage_routes[] = {
 		      .field = "node_name"))},
 	{"GET", "/v1/instances/{id}/usage", "listAttemptUsage",
 	 "List the CPU time and peak memory of an instance's attempts, the highest peak first", get_attempts,
-	 .request = BODY(QUERY), .parameters = PARAMETERS(INSTANCE, PAGE(AS_NUMBER)),
+	 .request = BODY(QUERY), .tokens = FOR_CLIENTS, .parameters = PARAMETERS(INSTANCE, PAGE(AS_NUMBER)),
 	 .response = LIST_OF("AttemptUsage{rank:integer,ref:integer,process:string?,attempt:integer,allocation:integer?,"
 	                     "cpu:number?,cpu_ms:integer,memory:integer?,peak_memory:integer}")},
 	{.method = NULL},

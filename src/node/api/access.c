@@ -118,26 +118,17 @@ bool access_identify(struct request *request, const unsigned char *identity, str
 static int is_own_allocation(const struct request *request, uint64_t allocation)
 {
 	const Clusterd__Wire__Request *message = request->message;
-	const struct allocation *own;
-	switch (message->body_case) {
-	case BODY(TASK_READY):
-		return message->task_ready->allocation == allocation;
-	case BODY(READ_OUTPUT):
-		return message->read_output->allocation == allocation;
-	case BODY(PUBLISH):
-		return message->publish->allocation == allocation;
-	case BODY(GET_PUBLICATION_KEYS):
-		return message->get_publication_keys->allocation == allocation;
-	case BODY(UNPUBLISH): /* A publication belongs to its session. */
-		return 1;
-	case BODY(AWAIT_JOB):
-		if (request->node->agent)
-			return 1; /* The leader decides. */
-		own = machine_allocation(request->node->machine, allocation);
-		return own != NULL ? own->job->id == message->await_job->job : ERR_BUSY;
-	default:
+	const ProtobufCFieldDescriptor *field;
+	if ((request_type_of(message)->tokens & FOR_TASK) == 0)
 		return 0;
-	}
+	const uint64_t *named = request_body_field(message, "allocation", &field);
+	if (named != nullptr)
+		return *named == allocation;
+	const uint64_t *job = request_body_field(message, "job", &field);
+	if (job == nullptr || request->node->agent) /* The session has what it names, or the leader decides. */
+		return 1;
+	const struct allocation *own = machine_allocation(request->node->machine, allocation);
+	return own != NULL ? own->job->id == *job : ERR_BUSY;
 }
 
 /* The node that forwarded the request may have missed a revocation, so this node's table decides. */

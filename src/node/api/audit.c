@@ -38,54 +38,70 @@ static const char *audited_key(const Clusterd__Wire__Transact *body)
 	return NULL;
 }
 
+/* Of the dispatches, only a restore of files needs the admin role. */
+const char *audit_dispatch(const struct request *request, const char *action)
+{
+	return request_permission(request->message) == PERMISSION_ADMIN ? action : NULL;
+}
+
+const char *audit_put(const struct request *request, const char *action)
+{
+	if (strcmp(request->message->put->key, RESTORE_FILES_KEY) == 0)
+		return RESTORE_FILES_ACTION;
+	return put_is_take_over(slice_of(request->message->put->key), request->payload) ? action : NULL;
+}
+
+/* The record is of an administrator who reads what is private to somebody else. */
+const char *audit_job_input(const struct request *request, const char *action)
+{
+	return request_person(request) == NULL ? action : NULL;
+}
+
+const char *audit_transaction(const struct request *request, const char *action)
+{
+	return audited_key(request->message->transact) != NULL ? action : NULL;
+}
+
+/* A known action has its own row in wire/actions.c. */
+const char *audit_unknown_action(const struct request *, const char *)
+{
+	return NULL;
+}
+
+const char *audit_project(const struct request *request, const char *action)
+{
+	const Clusterd__Wire__ProjectChange *project = request->message->apply_project->project;
+	if (project == NULL || project->action == PROJECT_UP)
+		return action;
+	return project->revert_to != 0 ? "project revert" : "apply";
+}
+
+const char *audit_hand_over(const struct request *request, const char *action)
+{
+	return request->message->hand_over_files->begin ? action : NULL;
+}
+
+const char *audit_extension(const struct request *request, const char *action)
+{
+	const char *method = request->message->call_service->method;
+	if (request_permission(request->message) != PERMISSION_ADMIN)
+		return NULL;
+	return strcmp(method, "unload") == 0 ? "extension unload" : strcmp(method, "load") == 0 ? action : NULL;
+}
+
 /* Some request types stand for several actions. NULL: this request is not audited. */
 static const char *action_of(const struct request *request)
 {
 	const Clusterd__Wire__Request *message = request->message;
-	const char *action = request_handler_of(message)->audit.action;
-	const struct request_action *row = request_action_of(message);
-	if (row != NULL)
-		return row->audit;
-	switch (message->body_case) {
-	case BODY(DISPATCH_JOB): /* Of the dispatches, only a restore of files needs the admin role. */
-		return request_permission(message) == PERMISSION_ADMIN ? action : NULL;
-	case BODY(PUT):
-		if (strcmp(message->put->key, RESTORE_FILES_KEY) == 0)
-			return RESTORE_FILES_ACTION;
-		return put_is_take_over(slice_of(message->put->key), request->payload) ? action : NULL;
-	case BODY(READ_JOB_INPUT): /* The record is of an administrator who reads what is private to somebody else. */
-		return request_person(request) == NULL ? action : NULL;
-	case BODY(TRANSACT):
-		return audited_key(message->transact) != NULL ? action : NULL;
-	case BODY(CONTROL): /* The action is unknown. */
-		return NULL;
-	case BODY(REGISTER):
-		return message->register_->run_jobs ? "job run" : action;
-	case BODY(APPLY_PROJECT):
-		if (message->apply_project->project == NULL || message->apply_project->project->action == PROJECT_UP)
-			return action;
-		return message->apply_project->project->revert_to != 0 ? "project revert" : "apply";
-	case BODY(HAND_OVER_FILES):
-		return message->hand_over_files->begin ? action : NULL;
-	case BODY(PAUSE_PROCESS):
-		return message->pause_process->paused ? action : "process resume";
-	case BODY(SET_PARTITION):
-		return message->set_partition->remove ? "partition delete" : action;
-	case BODY(SET_QUOTA):
-		return message->set_quota->remove ? "quota delete" : action;
-	case BODY(DRAIN_NODE):
-		return message->drain_node->cancel ? "node drain cancel" : action;
-	case BODY(SET_ELIGIBLE):
-		return message->set_eligible->eligible ? "node enable" : action;
-	case BODY(CALL_SERVICE):
-		if (request_permission(message) != PERMISSION_ADMIN)
-			return NULL;
-		if (strcmp(message->call_service->method, "unload") == 0)
-			return "extension unload";
-		return strcmp(message->call_service->method, "load") == 0 ? action : NULL;
-	default:
-		return action;
-	}
+	const struct request_action *action = request_action_of(message);
+	const struct request_handler *row = request_handler_of(message);
+	const ProtobufCFieldDescriptor *field;
+	if (action != NULL)
+		return action->audit;
+	if (row->audit.flag != NULL &&
+	    *(const protobuf_c_boolean *)request_body_field(message, row->audit.flag, &field))
+		return row->audit.flagged_action;
+	return row->audit.choose != NULL ? row->audit.choose(request, row->audit.action) : row->audit.action;
 }
 
 static void append_field(const struct request *request, const char *name, struct buffer *out)

@@ -7,7 +7,8 @@
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
 
-#define HANDLER(type, kind, route, permission, blocks, handler, ...) [BODY(type)] = {.handle = handler, __VA_ARGS__},
+#define HANDLER(type, kind, route, permission, reach, tokens, blocks, handler, fields, ...) \
+	[BODY(type)] = {.handle = handler, __VA_ARGS__},
 static const struct request_handler handlers[] = {REQUEST_TYPES(HANDLER)};
 
 static void refuse_unknown(const struct request *request)

@@ -3,6 +3,7 @@
 #define CLUSTERD_NODE_API_HANDLERS_H
 
 #include "node/api/request.h"
+#include "node/api/request_checks.h"
 #include "wire/request_table.h"
 
 struct request_handler {
@@ -21,13 +22,28 @@ struct request_handler {
 	bool frees_space;
 	/* It starts an instance or a job, which records the name of the caller's token. Audited requests have that name anyway. */
 	bool starts_work;
-	/* It concerns only the caller's namespace, so a confined token may make it (namespaces.c). */
-	bool in_namespace;
+	/* These limit the tokens that the row admits; request_checks.h describes them. */
+	scope_rule *scope;
+	scope_admission *scope_admits;
+	person_rule *person;
+	link_rule *link;
+	cluster_part_finder *cluster_part;
+	/* A scope must have the instance in the body's field `instance`. With this option, 0 there means none. */
+	bool may_name_no_instance;
+	/* It concerns the cluster, but a token that is confined to `default`, such as a task's, may send it. */
+	bool is_open_to_default;
+	/* If it concerns the cluster, it is refused even when the chosen namespace is `default`. */
+	bool changes_all_namespaces;
+	/* It concerns the cluster, but adds to the chosen namespace, which must therefore exist afterwards. */
+	bool creates_namespace;
 	/* With an action, the request is written to the audit table. `object` is the field of its body that names what it
 	 * acts on, never one with a value; NULL: the node that serves it. */
 	struct {
 		const char *action;
 		const char *object;
+		const char *flag; /* If this boolean field of the body is set, the action is the next member. */
+		const char *flagged_action;
+		audit_chooser *choose;
 	} audit;
 };
 
@@ -36,7 +52,7 @@ const struct request_handler *request_handler_find(uint32_t number);
 /* Never NULL: the handler of an unknown type refuses the request. */
 const struct request_handler *request_handler_of(const Clusterd__Wire__Request *message);
 
-#define DECLARE_HANDLER(type, kind, route, permission, blocks, handler, ...) \
+#define DECLARE_HANDLER(type, kind, route, permission, reach, tokens, blocks, handler, ...) \
 	void handler(const struct request *request);
 REQUEST_TYPES(DECLARE_HANDLER)
 

@@ -5,17 +5,21 @@
 #include "coordinator/state/jobs/jobs.h"
 #include "node/api/access.h"
 #include "node/api/handlers.h"
-#include "node/api/person_rules.h"
 #include "records/part.h"
 #include "records/unknown_id.h"
 #include "wire/message.h"
-#include "wire/named_fields.h"
 #include "wire/request.h"
 
 #include <inttypes.h>
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
 #define ONLY_ITS_USER "permission denied: only its user and the role admin can change the namespace %.*s"
+
+/* Of the requests of a personal token, only these act on the namespace of its user. */
+static bool is_of_pipeline(const Clusterd__Wire__Request *message)
+{
+	return (request_type_of(message)->tokens & FOR_PIPELINE) != 0;
+}
 
 /* --- on the node of the client --- */
 
@@ -88,8 +92,8 @@ bool namespace_apply(struct request *request, const struct credential *credentia
 	                                           : NULL;
 	if (message != NULL) {
 		message->namespace_name = (char *)(uintptr_t)to.namespace;
-		if (credential->role != TOKEN_ROLE_SUBMIT || person_request_is_of_pipeline(message))
-			named_fields_visit(message, add_prefix, &to); /* Personal jobs are in no namespace. */
+		if (credential->role != TOKEN_ROLE_SUBMIT || is_of_pipeline(message))
+			request_visit_fields(message, add_prefix, &to); /* Personal jobs are in no namespace. */
 		request->message = message;
 	}
 	if (to.error.code != 0)
@@ -128,69 +132,39 @@ static bool has_part_of_backups(const Clusterd__Wire__Request *message)
 /* Returns what makes a request one for the whole cluster although its type is open, or NULL. */
 static const char *find_global_part(const Clusterd__Wire__Request *message)
 {
-	if (has_part_of_backups(message) || (message->body_case == BODY(MEMBERS) && message->members->backups))
+	cluster_part_finder *find = request_handler_of(message)->cluster_part;
+	if (has_part_of_backups(message))
 		return "backups";
-	if (message->body_case == BODY(REVOKE_LINKS) &&
-	    (message->revoke_links->all || message->revoke_links->issuer[0] != '\0'))
-		return "revoking the links of other namespaces";
-	/* Such a watch tells their ids, which the HTTP server does not pass on. */
-	if (message->body_case == BODY(WATCH) && message->watch->instance == 0 && message->caller != NULL &&
-	    !message->caller->shared_session)
-		return "watching all instances";
-	if (message->body_case == BODY(BEGIN_VOLUME) && message->begin_volume->name[0] == '/')
-		return "the files of a node";
-	if ((message->body_case == BODY(PUT_SECRET) && is_ingress_secret(slice_of(message->put_secret->name))) ||
-	    (message->body_case == BODY(DELETE_SECRET) && is_ingress_secret(slice_of(message->delete_secret->name))))
-		return "the secrets of the ingress";
 	for (size_t i = 0; i < message->n_parts; i++) {
 		if (message->parts[i]->kind == PART_SECRET && is_ingress_secret(slice_of(message->parts[i]->name)))
 			return "the secrets of the ingress";
 	}
-	return NULL;
-}
-
-/* Personal jobs and extensions are global, but the tasks of `default` have always been able to use them. */
-static bool is_open_to_default(const Clusterd__Wire__Request *message)
-{
-	return message->body_case == BODY(CALL_SERVICE) || message->body_case == BODY(SUBMIT_JOB);
-}
-
-/* These have stored names in their payloads, or make something that the namespace could not see. */
-static bool needs_stored_names(const Clusterd__Wire__Request *message)
-{
-	return message->body_case == BODY(PLAN_MOVE) || message->body_case == BODY(MOVE_VOLUMES) ||
-	       message->body_case == BODY(SUBMIT_JOB) || has_part_of_backups(message);
-}
-
-/* Whether a request that is closed to confined tokens would change more than the namespace that its caller has chosen. */
-static bool changes_other_namespaces(const Clusterd__Wire__Request *message, bool is_default)
-{
-	if (message->body_case == BODY(PURGE) || message->body_case == BODY(REVOKE_LINKS))
-		return true;
-	return !is_default && request_type_of(message)->kind == REQUEST_WRITE &&
-	       message->body_case != BODY(CREATE_TOKEN) && message->body_case != BODY(REVOKE_TOKEN) &&
-	       message->body_case != BODY(DELETE_NAMESPACE) && message->body_case != BODY(ACKNOWLEDGE_PROBLEM);
+	return find != nullptr ? find(message) : nullptr;
 }
 
 bool namespace_check_request(const struct request *request)
 {
 	const Clusterd__Wire__Request *message = request->message;
 	const Clusterd__Wire__Caller *caller = message->caller;
-	if (message->namespace_name[0] == '\0' || request_person(request) != NULL) /* person_rules.c decides. */
+	if (message->namespace_name[0] == '\0' || request_person(request) != NULL) /* person.c decides. */
 		return true;
 	bool is_default = strcmp(message->namespace_name, NAMESPACE_DEFAULT) == 0;
-	bool is_open = request_handler_of(message)->in_namespace || (is_default && is_open_to_default(message));
-	const char *closed = is_open ? find_global_part(message) : request_type_of(message)->name;
+	const struct request_type *type = request_type_of(message);
+	const struct request_handler *row = request_handler_of(message);
+	bool is_open = type->reach == REACH_NAMESPACE || (is_default && row->is_open_to_default);
+	bool changes_others = row->changes_all_namespaces ||
+	                      (!is_default && type->kind == REQUEST_WRITE && type->reach != REACH_ANYWHERE);
+	const char *closed = is_open ? find_global_part(message) : type->name;
 	if (request_is_confined(request) && closed != NULL)
 		request_refuse(request, ERR_DENIED,
 		               "permission denied: token \"%s\" is confined to the namespace %s, which excludes %s",
 		               caller->name, message->namespace_name, closed);
-	else if (!is_default && needs_stored_names(message))
+	else if (!is_default && (type->reach == REACH_STORED || has_part_of_backups(message)))
 		request_refuse(
 			request, ERR_UNSUPPORTED,
 			"%s is for the whole cluster; repeat it without a namespace, and write names as NAMESPACE~NAME",
 			closed);
-	else if (closed != NULL && changes_other_namespaces(message, is_default))
+	else if (closed != NULL && changes_others)
 		request_refuse(
 			request, ERR_UNSUPPORTED,
 			"this would change the whole cluster, but a namespace is chosen; repeat it without one, as "
@@ -286,7 +260,7 @@ bool namespace_admits(const struct request *request)
 	bool is_guarded = caller != NULL && caller->role != TOKEN_ROLE_ADMIN && caller->role != TOKEN_ROLE_SUBMIT &&
 	                  request_type_of(message)->kind == REQUEST_WRITE && message->body_case != BODY(CLOSE_SESSION);
 	if ((message->namespace_name[0] == '\0' && !is_guarded) ||
-	    (request_person(request) != NULL && !person_request_is_of_pipeline(message)))
+	    (request_person(request) != NULL && !is_of_pipeline(message)))
 		return true;
 	struct admission admission = {request, request_prefix(request, prefix), message->namespace_name[0] != '\0'};
 	if (is_guarded && namespace_is_personal(admission.prefix)) {
@@ -295,7 +269,7 @@ bool namespace_admits(const struct request *request)
 	}
 	if (admission.prefix.size == 0 && !node->agent && catalog_has_namespaces(node->catalog) == 0)
 		return true;
-	return named_fields_visit(message, admit_field, &admission);
+	return request_visit_fields(message, admit_field, &admission);
 }
 
 bool request_sees_name(const struct request *request, struct slice name)
@@ -320,8 +294,7 @@ static bool is_in_namespace(const Clusterd__Wire__Request *message)
 {
 	if (message->namespace_name[0] == '\0' || strcmp(message->namespace_name, NAMESPACE_DEFAULT) == 0)
 		return false;
-	return message->caller == NULL || message->caller->role != TOKEN_ROLE_SUBMIT ||
-	       person_request_is_of_pipeline(message);
+	return message->caller == NULL || message->caller->role != TOKEN_ROLE_SUBMIT || is_of_pipeline(message);
 }
 
 /* A command that only ends something, or that is for the whole cluster, must not create the namespace. */
@@ -332,7 +305,7 @@ void request_mark_command(const struct request *request, struct arena *arena, Lo
 	char prefix[NAME_PREFIX_SIZE];
 	if (!is_in_namespace(message) || command_kind(command) == COMMAND_OPEN_SESSION ||
 	    command_kind(command) == COMMAND_CLOSE_SESSION ||
-	    !(request_handler_of(message)->in_namespace || message->body_case == BODY(CREATE_TOKEN)))
+	    (request_type_of(message)->reach != REACH_NAMESPACE && !request_handler_of(message)->creates_namespace))
 		return;
 	command->prefix = bytes_of(arena_string(arena, request_prefix(request, prefix)));
 	if (request_person(request) != NULL)

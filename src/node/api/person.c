@@ -1,4 +1,4 @@
-/* Confines the requests of personal tokens. person_rules.c decides what it can from a request alone, on every node that
+/* Confines the requests of personal tokens. request_checks.c decides what it can from a request alone, on every node that
  * the request passes. The server that is about to handle the request checks the owner of its job here. A job's owner
  * never changes and its id is never reused, so that check still holds when the command is applied. */
 #include "node/api/access.h"
@@ -7,7 +7,7 @@
 #include "base/json_writer.h"
 #include "catalog/tables/jobs/personal_jobs.h"
 #include "catalog/tables/jobs/policy.h"
-#include "node/api/person_rules.h"
+#include "node/api/request_checks.h"
 #include "node/cluster/people.h"
 #include "wire/actions.h"
 #include "wire/request.h"

@@ -1,4 +1,4 @@
-/* Confines the requests of scoped credentials. scope_rules.c decides what it can from a request alone. The instances
+/* Confines the requests of scoped credentials. request_checks.c decides what it can from a request alone. The instances
  * and leases that a request names are checked here, on the server that is about to handle it. One that belongs to
  * somebody else gets the same response as one that does not exist. The key of an instance can change hands until a
  * command is applied, so the state machine checks that. */
@@ -9,7 +9,7 @@
 #include "catalog/tables/access.h"
 #include "coordinator/state/cluster/access.h"
 #include "coordinator/state/jobs/job_builds.h"
-#include "node/api/scope_rules.h"
+#include "node/api/handlers.h"
 #include "records/name_patterns.h"
 #include "node/api/namespace_files.h"
 #include "wire/actions.h"
@@ -103,18 +103,21 @@ bool scope_check(const struct request *request)
 	struct error error;
 	if (credential == NULL)
 		return false;
-	if (scope_check_request(credential, request->message, request->message->caller->shared_session, &error) == 0)
+	if (scope_check_request(credential, request->message, &error) == 0)
 		return scope_check_file_proof(request);
 	request_refuse(request, error.code, "%s", error.text);
 	return false;
 }
 
-static bool owns_lease(const struct request *request, uint64_t lease)
+static bool owns_lease(void *context, enum field_kind kind, char **, uint64_t lease)
 {
+	const struct request *request = context;
+	if (kind != FIELD_LEASE)
+		return true;
 	char prefix[NAME_PREFIX_MAX + sizeof OWN_PREFIX + TOKEN_NAME_MAX];
 	size_t size = request_prefix(request, prefix).size;
 	snprintf(prefix + size, sizeof prefix - size, OWN_PREFIX, request->message->caller->name);
-	int owns = lease != 0 ? catalog_lease_is_of(request->node->catalog, lease, slice_of(prefix)) : 1;
+	int owns = catalog_lease_is_of(request->node->catalog, lease, slice_of(prefix));
 	if (owns < 0)
 		request_catalog_fails(request);
 	else if (owns == 0)
@@ -123,13 +126,9 @@ static bool owns_lease(const struct request *request, uint64_t lease)
 	return owns == 1;
 }
 
-static bool owns_leases(const struct request *request, Clusterd__Wire__Write *const *writes, size_t count)
+bool scope_owns_leases(const struct request *request, const struct credential *)
 {
-	for (size_t i = 0; i < count; i++) {
-		if (!owns_lease(request, writes[i]->lease))
-			return false;
-	}
-	return true;
+	return request_visit_fields(request->message, owns_lease, (void *)(uintptr_t)request);
 }
 
 static bool owns_instance(const struct request *request, uint64_t id, struct slice workflows)
@@ -143,9 +142,10 @@ static bool owns_instance(const struct request *request, uint64_t id, struct sli
 }
 
 /* The explanation of a failed instance would name the one that has its key now. */
-static bool may_explain(const struct request *request, uint64_t id, struct slice workflows)
+bool scope_may_explain(const struct request *request, const struct credential *credential)
 {
-	int outside = lost_key_is_outside_scope(request->node->machine, id, workflows);
+	int outside = lost_key_is_outside_scope(request->node->machine, request->message->explain_instance->instance,
+	                                        credential_client_scope(credential));
 	if (outside < 0)
 		request_catalog_fails(request);
 	else if (outside == 1)
@@ -154,12 +154,12 @@ static bool may_explain(const struct request *request, uint64_t id, struct slice
 }
 
 /* A fork is one more instance in the queue of its origin. A bulk action continues after a conflict, but not after a denial. */
-static bool may_fork(const struct request *request, const struct credential *credential, uint64_t id)
+bool scope_may_fork(const struct request *request, const struct credential *credential)
 {
 	struct catalog_instance row;
 	struct arena arena = {0};
 	struct error error;
-	if (catalog_instance_read(request->node->catalog, id, &row) != 0) {
+	if (catalog_instance_read(request->node->catalog, request->message->fork->instance, &row) != 0) {
 		request_catalog_fails(request);
 		return false;
 	}
@@ -182,11 +182,12 @@ static bool build_has_owned(const struct request *request, struct slice name)
 
 /* Only a server knows what a job declares. An old build can still start a name that has passed to another job. Its
  * scope does not grow, so the state machine refuses the key of any instance of that job. */
-static bool job_may_start(const struct request *request, const struct credential *credential)
+bool scope_may_start(const struct request *request, const struct credential *credential)
 {
 	const Clusterd__Wire__Start *start = request->message->start;
 	struct slice name = slice_of(start->process);
-	if (scope_has_workflow(request->node->machine, credential_client_scope(credential), name) ||
+	if (!credential_is_of_job(credential) ||
+	    scope_has_workflow(request->node->machine, credential_client_scope(credential), name) ||
 	    (!start->wait && !start->ask && build_has_owned(request, name)))
 		return true;
 	if (build_has_owned(request, name)) {
@@ -203,7 +204,7 @@ static bool job_may_start(const struct request *request, const struct credential
 	return false;
 }
 
-static bool may_control(const struct request *request)
+bool scope_may_control(const struct request *request, const struct credential *)
 {
 	const struct request_action *action = request_action_of(request->message);
 	if (action == NULL || action->scopes_cannot == NULL)
@@ -218,7 +219,7 @@ bool scope_admits(const struct request *request)
 {
 	const Clusterd__Wire__Request *message = request->message;
 	struct link_claims link;
-	uint64_t id = 0;
+	const ProtobufCFieldDescriptor *field;
 	if (request_link(request, &link))
 		return link_admits(request, &link);
 	if (!namespace_admits(request))
@@ -233,30 +234,13 @@ bool scope_admits(const struct request *request)
 	if (credential == NULL)
 		return false;
 	struct slice served = slice_of(credential->scope.workflows);
-	struct slice workflows = scope_is_request_of_worker(message) ? served : credential_client_scope(credential);
-	if (scope_instance_of(message, &id) && !owns_instance(request, id, workflows))
-		return false;
-	if (!scope_admits_files(request, served))
-		return false;
-	if (credential_is_of_job(credential) && scope_is_start(message))
-		return job_may_start(request, credential);
-	switch (message->body_case) {
-	case BODY(CONTROL):
-		return may_control(request);
-	case BODY(EXPLAIN_INSTANCE):
-		return may_explain(request, id, workflows);
-	case BODY(FORK):
-		return may_fork(request, credential, id);
-	case BODY(PUT):
-		return owns_lease(request, message->put->lease);
-	case BODY(TRANSACT):
-		return owns_leases(request, message->transact->writes, message->transact->n_writes) &&
-		       owns_leases(request, message->transact->otherwise, message->transact->n_otherwise);
-	case BODY(KEEP_LEASE):
-		return owns_lease(request, message->keep_lease->lease);
-	case BODY(REVOKE_LEASE):
-		return owns_lease(request, message->revoke_lease->lease);
-	default:
-		return true;
-	}
+	/* A request that is open to workers is about a call that they serve. */
+	struct slice workflows = request_type_of(message)->tokens & FOR_WORKER ? served
+	                                                                       : credential_client_scope(credential);
+	const struct request_handler *row = request_handler_of(message);
+	const uint64_t *id = request_body_field(message, "instance", &field);
+	bool names_instance = id != nullptr && field->type == PROTOBUF_C_TYPE_UINT64 &&
+	                      (*id != 0 || !row->may_name_no_instance);
+	return (!names_instance || owns_instance(request, *id, workflows)) && scope_admits_files(request, served) &&
+	       (row->scope_admits == nullptr || row->scope_admits(request, credential));
 }

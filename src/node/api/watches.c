@@ -3,7 +3,7 @@
 #include "base/memory.h"
 #include "node/api/access.h"
 #include "node/api/key_page.h"
-#include "node/api/scope_rules.h"
+#include "node/api/request_checks.h"
 
 #include <inttypes.h>
 

@@ -45,7 +45,9 @@ void batch_work_name(const struct node *node, const struct job *job, struct buff
 	for (size_t i = 0; i < work.count && i < NAMES_MAX; i++) {
 		const struct job *other = work.jobs[i];
 		buffer_append_string(why, i > 0 ? ", " : "");
-		if (job_is_step(other))
+		if (!names_share_namespace(other->definition->name, job->definition->name) && !job_is_personal(other))
+			buffer_append_string(why, "work of another namespace");
+		else if (job_is_step(other))
 			buffer_format(why, "steps of %.*s", SLICE_ARGS(other->definition->name));
 		else
 			buffer_format(why, "%.*s (job %" PRIu64 ")", SLICE_ARGS(other->definition->name), other->id);

@@ -4,6 +4,7 @@
 #include "catalog/tables/jobs/projects.h"
 #include "coordinator/state/owners.h"
 #include "node/jobs/placing_internal.h"
+#include "records/namespace.h"
 
 #define HOLDERS_NAMED 3
 
@@ -44,6 +45,19 @@ static bool keeps_port(const struct node *node, const struct allocation *holder,
 	       service.state != STEP_WAITING;
 }
 
+/* Whoever may read the waiting job gets this text, so it names nothing of another namespace. */
+static void name_holder(const struct node *node, const struct definition *holder, const struct definition *waiting,
+                        struct buffer *out)
+{
+	if (!names_share_namespace(holder->name, waiting->name)) {
+		buffer_append_string(out, "a job of another namespace");
+		return;
+	}
+	buffer_format(out, "job %.*s", SLICE_ARGS(holder->name));
+	if (project_of(node, holder).size != 0)
+		buffer_format(out, " of the project %.*s", SLICE_ARGS(project_of(node, holder)));
+}
+
 bool ports_name_holders(const struct node *node, const struct job *job, struct buffer *out)
 {
 	const struct definition *definition = job_placed_definition(job);
@@ -63,11 +77,9 @@ bool ports_name_holders(const struct node *node, const struct job *job, struct b
 		are_all_kept = are_all_kept && holder != NULL && keeps_port(node, holder, definition);
 		if (holder == NULL || holders++ >= HOLDERS_NAMED)
 			continue;
-		buffer_format(out, "%sport %u on %s is held by job %.*s",
-		              out->size > 0 && out->data[out->size - 1] != '\n' ? "\n" : "", port, use->name,
-		              SLICE_ARGS(holder->definition->name));
-		if (project_of(node, holder->definition).size != 0)
-			buffer_format(out, " of the project %.*s", SLICE_ARGS(project_of(node, holder->definition)));
+		buffer_format(out, "%sport %u on %s is held by ",
+		              out->size > 0 && out->data[out->size - 1] != '\n' ? "\n" : "", port, use->name);
+		name_holder(node, holder->definition, definition, out);
 		buffer_append_char(out, '\n');
 	}
 	return holders > 0 && are_all_kept;

@@ -31,12 +31,12 @@ enum token_role {
 	TOKEN_ROLE_WRITE = 3,
 	TOKEN_ROLE_ADMIN = 4,
 	TOKEN_ROLE_TASK = 5, /* of one sandboxed task or step; no named token has it */
-	/* The scoped roles have no permission below. node/api/scope_rules.c lists what they may do. */
+	/* The scoped roles have no permission below. wire/request_table.h says what they may do. */
 	TOKEN_ROLE_APP = 6,
 	/* Users know it as `work` with workflows. It has its own name on the wire and in stored tokens. */
 	TOKEN_ROLE_SCOPED_WORK = 7,
-	TOKEN_ROLE_LINK = 8,   /* of a request made with a link; node/api/link_rules.c lists what it may do */
-	TOKEN_ROLE_SUBMIT = 9, /* This makes a personal token. node/api/person_rules.c lists what it may do. */
+	TOKEN_ROLE_LINK = 8,   /* of a request made with a link; wire/request_table.h says what it may do */
+	TOKEN_ROLE_SUBMIT = 9, /* This makes a personal token. wire/request_table.h says what it may do. */
 	TOKEN_ROLE_VIEW = 10,  /* It sees names and states, but no values. catalog/table_list.h lists what is public. */
 };
 

@@ -10,7 +10,7 @@
 #include "records/name_patterns.h"
 #include "catalog/tables/access.h"
 #include "node/api/handlers.h"
-#include "node/api/scope_rules.h"
+#include "node/api/request_checks.h"
 #include "unit/support/node_fixture.h"
 #include "wire/content.h"
 #include "wire/frame.h"
@@ -307,7 +307,7 @@ static void walk_requests(struct world *world, const char *role, const char *key
 			set_text(request, "proof", arena_string(&world->arena, buffer_slice(&proof)));
 			buffer_finish(&proof);
 		}
-		if (scope_check_request(&credential, request, false, NULL) != expected ||
+		if (scope_check_request(&credential, request, NULL) != expected ||
 		    (ask(world, SCOPED, request) == ERR_DENIED) != (expected != 0))
 			fail_msg("%s should be %s to the scoped role %s", type->name, expected == 0 ? "open" : "closed",
 			         role);
@@ -452,7 +452,7 @@ static void keys_need_the_prefix(void **state)
 		for (size_t k = 0; k < sizeof types / sizeof types[0]; k++) {
 			Clusterd__Wire__Request *request = request_of(*state, types[k].type);
 			set_text(request, types[k].field, cases[i].key);
-			assert_int_equal(scope_check_request(&credential, request, false, NULL), cases[i].code);
+			assert_int_equal(scope_check_request(&credential, request, NULL), cases[i].code);
 		}
 		Clusterd__Wire__Comparison comparison = {.key = (char *)(uintptr_t)cases[i].key};
 		Clusterd__Wire__Write write = {.key = comparison.key};
@@ -464,7 +464,7 @@ static void keys_need_the_prefix(void **state)
 			body->n_comparisons = part == 0;
 			body->n_writes = part == 1;
 			body->n_otherwise = part == 2;
-			assert_int_equal(scope_check_request(&credential, request, false, NULL), cases[i].code);
+			assert_int_equal(scope_check_request(&credential, request, NULL), cases[i].code);
 		}
 	}
 }

@@ -1,9 +1,6 @@
-/* The rules for the names of namespaces, and that no request can name something without getting the prefix. */
-#include "node/api/handlers.h"
+/* The rules for the names of namespaces. */
 #include "records/name_patterns.h"
 #include "records/namespace.h"
-#include "wire/named_fields.h"
-#include "wire/request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -83,87 +80,6 @@ static void a_pattern_matches_within_its_namespace(void **state)
 	assert_false(name_patterns_valid(SLICE("a~")));
 }
 
-/* --- the fields of requests --- */
-
-static bool has_word(const char *words, const char *word)
-{
-	char spaced[128];
-	snprintf(spaced, sizeof spaced, " %s ", word);
-	return strstr(words, spaced) != NULL;
-}
-
-static bool note_visit(void *visited, enum field_kind kind, char **text, uint64_t id)
-{
-	(void)kind;
-	*(bool *)visited |= text != NULL ? strcmp(*text, "marked") == 0 : id == 77;
-	return true;
-}
-
-static unsigned unknown;
-
-/* Sets one field at a time, in `message` and in all messages below it. */
-static void check_fields(const Clusterd__Wire__Request *request, ProtobufCMessage *message, struct arena *arena)
-{
-	static const char usual[] = " name key instance job process workflow workflows queue topic lease pattern "
-				    "prefix secret request allocation owner ";
-	/* The first are values, and the rest are checked by the task's own node or grant nothing. */
-	static const char others[] =
-		" Signal.name Signal.key Emit.key CreateLink.key DescribeImage.name ExecTerminal.name"
-		" ReadOutput.allocation BeginExec.allocation ContinueExec.allocation TaskControl.allocation"
-		" FetchTaskFiles.allocation DeleteTaskFiles.job OpenSession.allocation GrantLease.allocation"
-		" GetPublicationKeys.allocation GetTicket.allocation ";
-	for (unsigned i = 0; i < message->descriptor->n_fields; i++) {
-		const ProtobufCFieldDescriptor *field = &message->descriptor->fields[i];
-		void *place = (char *)message + field->offset;
-		void *quantifier = (char *)message + field->quantifier_offset;
-		bool is_text = field->type == PROTOBUF_C_TYPE_STRING, visited = false;
-		char name[128];
-		snprintf(name, sizeof name, "%s.%s", message->descriptor->short_name, field->name);
-		if (field->type == PROTOBUF_C_TYPE_MESSAGE) {
-			const ProtobufCMessageDescriptor *type = field->descriptor;
-			void **inner = arena_alloc(arena, sizeof *inner);
-			type->message_init(*inner = arena_alloc(arena, type->sizeof_message));
-			*(void **)place = field->label == PROTOBUF_C_LABEL_REPEATED ? (void *)inner : *inner;
-			if (field->label == PROTOBUF_C_LABEL_REPEATED)
-				*(size_t *)quantifier = 1;
-			else if ((field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0)
-				*(uint32_t *)quantifier = field->id;
-			check_fields(request, *inner, arena);
-		} else if (has_word(usual, field->name) && !has_word(others, name) &&
-		           field->label != PROTOBUF_C_LABEL_REPEATED && field->type != PROTOBUF_C_TYPE_BOOL) {
-			uint64_t before = *(uint64_t *)place;
-			*(uint64_t *)place = is_text ? (uintptr_t)"marked" : 77;
-			named_fields_visit(request, note_visit, &visited);
-			*(uint64_t *)place = before;
-			if (!visited)
-				print_error("add %s to wire/named_fields.c\n", name);
-			unknown += !visited;
-		}
-	}
-}
-
-static void every_name_and_id_of_an_open_request_is_known(void **state)
-{
-	(void)state;
-	const ProtobufCMessageDescriptor *all = &clusterd__wire__request__descriptor;
-	struct arena arena = {0};
-	unsigned open = 0;
-	for (const ProtobufCFieldDescriptor *field = all->fields; field < all->fields + all->n_fields; field++) {
-		const struct request_handler *handler = request_handler_find(field->id);
-		Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-		const ProtobufCMessageDescriptor *type = field->descriptor;
-		if (handler == NULL || !handler->in_namespace)
-			continue;
-		request.body_case = field->id;
-		type->message_init((ProtobufCMessage *)(request.start = arena_alloc(&arena, type->sizeof_message)));
-		check_fields(&request, (ProtobufCMessage *)request.start, &arena);
-		open++;
-	}
-	assert_int_equal(unknown, 0);
-	assert_true(open > 90);
-	arena_finish(&arena);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -172,7 +88,6 @@ int main(void)
 		cmocka_unit_test(a_recommended_command_reaches_the_namespace),
 		cmocka_unit_test(every_user_has_a_namespace_of_its_own),
 		cmocka_unit_test(a_pattern_matches_within_its_namespace),
-		cmocka_unit_test(every_name_and_id_of_an_open_request_is_known),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

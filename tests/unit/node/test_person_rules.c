@@ -6,7 +6,7 @@
 #include <stdint.h>
 
 /* cmocka needs the headers above. */
-#include "node/api/person_rules.h"
+#include "node/api/request_checks.h"
 #include "queries/request_builder.h"
 #include "wire/actions.h"
 #include "wire/crypto/credential.h"

@@ -3,7 +3,7 @@
 #include "node/api/access.h"
 #include "coordinator/state/instances/reuse.h"
 #include "node/api/handlers.h"
-#include "node/api/scope_rules.h"
+#include "node/api/request_checks.h"
 
 #include "base/json_reader.h"
 #include "base/json_writer.h"

@@ -12,7 +12,7 @@
 #include "coordinator/state/jobs/jobs.h"
 #include "coordinator/state/instances/signals.h"
 #include "node/api/handlers.h"
-#include "node/api/link_rules.h"
+#include "node/api/request_checks.h"
 #include "records/bytes.h"
 #include "records/unknown_id.h"
 

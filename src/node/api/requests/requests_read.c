@@ -2,7 +2,6 @@
 #include "node/api/handlers.h"
 
 #include "base/memory.h"
-#include "catalog/scoped_query.h"
 #include "coordinator/state/cluster/access.h"
 #include "node/api/inspect_call.h"
 #include "queries/people.h"
@@ -30,7 +29,7 @@ void request_query(const struct request *request)
 		.user = problem_statement_is_known(body->sql) ? POOL_PROBLEMS : pool_user_of(request->message->caller),
 		.viewer = {.is_public = !request_sees_values(request), .is_confined = request_is_confined(request)},
 	};
-	struct buffer scoped = BUFFER_EMPTY;
+	struct buffer patterns = BUFFER_EMPTY;
 	struct link_claims link;
 	const Clusterd__Wire__Caller *caller = request->message->caller;
 	char *names[] = {caller != NULL ? caller->name : (char[]){CLUSTER_TOKEN_NAME}, caller != NULL ? caller->user : (char[]){""}};
@@ -51,17 +50,13 @@ void request_query(const struct request *request)
 		const struct credential *credential = scope_credential(request);
 		if (credential == NULL)
 			return;
-		struct buffer patterns = BUFFER_EMPTY;
 		scope_print_patterns(request->node->machine, credential_client_scope(credential), &patterns);
-		scoped_query_write(body->sql, buffer_slice(&patterns), query.viewer.namespace[0] != '\0', &scoped);
-		buffer_finish(&patterns);
-		query.sql = buffer_string(&scoped);
+		query.viewer.workflows = buffer_string(&patterns);
 	} else if (request_link(request, &link)) {
-		scoped_query_of_instance(body->sql, link.instance, &scoped);
-		query.sql = buffer_string(&scoped);
+		query.viewer.instance = link.instance;
 	}
 	request->node->host->clients.query(request->node->context, request->connection, request->stream, &query);
-	buffer_finish(&scoped);
+	buffer_finish(&patterns);
 }
 
 void request_save_snapshot(const struct request *request)
