@@ -257,6 +257,22 @@ static void write_waits(struct buffer *out, struct node *node)
 	buffer_finish(&text);
 }
 
+static void write_backlogs(struct buffer *out, struct node *node)
+{
+	struct buffer text = BUFFER_EMPTY;
+	node_measure_backlogs(node);
+	describe(out, "clusterd_workflow_backlog", "gauge", "Instances that are delayed or queued, on the leader.");
+	for (const struct named_metrics *named = node_metrics(node)->by_backlog; named != NULL;
+	     named = named->hh.next) {
+		const char *label = format_label(&text, "workflow", named->name);
+		buffer_format(out, "clusterd_workflow_backlog{%s,phase=\"delayed\"} %" PRIu64 "\n", label,
+		              named->delayed);
+		buffer_format(out, "clusterd_workflow_backlog{%s,phase=\"queued\"} %" PRIu64 "\n", label,
+		              named->queued);
+	}
+	buffer_finish(&text);
+}
+
 /* No character in the name of a job needs escaping. */
 static void write_jobs(struct buffer *out, const struct node *node)
 {
@@ -363,6 +379,7 @@ static void reply_metrics(struct exchange *exchange, const Clusterd__Wire__Respo
 	write_extensions(out, payload);
 	write_work(out, http->node);
 	write_waits(out, http->node);
+	write_backlogs(out, http->node);
 	write_by_name(out, node_metrics(http->node));
 	write_jobs(out, http->node);
 	write_usage(out, buffer_slice(http->options.usage));

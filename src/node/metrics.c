@@ -5,6 +5,7 @@
 #include "base/utf8.h"
 #include "coordinator/state/functions/code.h"
 #include "coordinator/state/instances/ended_attempts.h"
+#include "coordinator/state/instances/process_facts.h"
 #include "node/calls/calls.h"
 
 #include <assert.h>
@@ -127,6 +128,7 @@ void metrics_finish(struct node_metrics *metrics)
 	free_named(&metrics->by_step);
 	free_named(&metrics->by_run);
 	free_named(&metrics->by_wait);
+	free_named(&metrics->by_backlog);
 }
 
 const struct node_metrics *node_metrics(const struct node *node)
@@ -152,4 +154,18 @@ msec node_measure_waits(struct node *node)
 	for (const struct named_metrics *named = node->metrics.by_wait; named != NULL; named = named->hh.next)
 		longest = named->longest_wait > longest ? named->longest_wait : longest;
 	return longest;
+}
+
+void node_measure_backlogs(struct node *node)
+{
+	for (struct named_metrics *named = node->metrics.by_backlog; named != NULL; named = named->hh.next)
+		named->delayed = named->queued = 0;
+	const struct process_facts *facts = counts(node) ? machine_process_facts(node->machine) : NULL;
+	for (; facts != NULL; facts = facts->hh.next) {
+		if (facts->delayed + facts->queued == 0)
+			continue;
+		struct named_metrics *named = find_named(&node->metrics.by_backlog, facts->name);
+		named->delayed += facts->delayed;
+		named->queued += facts->queued;
+	}
 }

@@ -32,6 +32,7 @@ struct named_metrics {
 	struct histogram duration;
 	uint64_t waiting; /* these two are only for by_wait */
 	msec longest_wait;
+	uint64_t delayed, queued; /* These count instances, and are only for by_backlog. */
 	char name[];
 };
 
@@ -46,12 +47,15 @@ struct node_metrics {
 	struct named_metrics *by_step;
 	/* "WORKFLOW/NAME". Programs can compute these names, so they must not use up the table of steps. */
 	struct named_metrics *by_run;
-	struct named_metrics *by_wait; /* A name stays when none of its calls waits any more. */
+	struct named_metrics *by_wait;    /* A name stays when none of its calls waits any more. */
+	struct named_metrics *by_backlog; /* A name stays here too. */
 };
 
 const struct node_metrics *node_metrics(const struct node *node);
 /* Updates `by_wait`, and returns the longest wait in it. Only the leader has waiting calls. */
 msec node_measure_waits(struct node *node);
+/* Updates `by_backlog`, at a cost that depends only on the number of workflows. Only the leader has backlogs. */
+void node_measure_backlogs(struct node *node);
 /* How long ago the oldest batch job was submitted that has not started and runs no step; 0 if there is none. */
 msec node_longest_job_wait(const struct node *node);
 

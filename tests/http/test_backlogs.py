@@ -129,6 +129,29 @@ class Backlogs(NodeTest):
         node.await_ready()
         self.assertGreater(until(oldest), 1)
 
+    def test_the_backlog_of_each_workflow(self) -> None:
+        def backlog() -> list[int]:
+            metrics = node.request("GET", "/metrics").body.decode()
+            self.assertNotIn("acme", metrics)
+            return [int(n) for n in re.findall(r'\nclusterd_workflow_backlog{workflow="Ship",phase=.* (.*)', metrics)]
+
+        node = self.start("h")
+        node.await_ready()
+        ship = {"name": "Ship", "flow": {"limit_by": "to", "concurrency": 1}}
+        node.post("/v1/declarations", {"workflows": [ship]})
+        node.post("/v1/workflows/Ship/starts", [{"args": {"to": to}} for to in ("acme", "acme2") * 3])
+        node.post("/v1/workflows/Ship/start?delay=1h&key=acme", {"to": "acme"})
+        self.assertEqual(backlog(), [1, 4])
+        stop(node)
+        (node.directory / "http-endpoint").unlink()
+        node = self.start("h")
+        node.await_ready()
+        until(lambda: backlog() == [1, 4])
+        node.ctl("workflow", "terminate", "1")
+        until(lambda: backlog() == [1, 3])
+        node.ctl("workflow", "terminate", "--all")
+        self.assertEqual(backlog(), [0, 0])
+
     def test_an_activation_leaves_slots_to_a_higher_priority(self) -> None:
         node = self.start("c")
         node.await_ready()

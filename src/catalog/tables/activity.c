@@ -1,4 +1,4 @@
-/* The table workflow_activity. */
+/* The table workflow_activity, and the backlogs of the workflows. */
 #include "catalog/tables/activity.h"
 
 #include "catalog/statement.h"
@@ -21,4 +21,14 @@ int catalog_activity_add(struct catalog *catalog, const struct catalog_activity 
 int catalog_activity_expire(struct catalog *catalog, msec before)
 {
 	return STATEMENT_RUN(catalog, STATEMENT_ACTIVITY_EXPIRE, sql_number(before));
+}
+
+int catalog_backlogs(struct catalog *catalog,
+                     void (*each)(void *context, struct slice workflow, bool is_queued, uint64_t count), void *context)
+{
+	sqlite3_stmt *statement;
+	int result = statement_get(catalog, STATEMENT_BACKLOGS, &statement);
+	while (statement_next(catalog, statement, &result))
+		each(context, column_text(statement, 0), column_number(statement, 1) != 0, column_number(statement, 2));
+	return result;
 }

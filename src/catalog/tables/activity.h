@@ -25,4 +25,8 @@ struct catalog_activity {
 int catalog_activity_add(struct catalog *catalog, const struct catalog_activity *activity);
 int catalog_activity_expire(struct catalog *catalog, msec before);
 
+/* Visits the number of delayed instances, and that of queued ones, of each workflow that has any. */
+int catalog_backlogs(struct catalog *catalog,
+                     void (*each)(void *context, struct slice workflow, bool is_queued, uint64_t count), void *context);
+
 #endif

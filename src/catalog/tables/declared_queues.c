@@ -41,6 +41,11 @@ int catalog_queue_newer(struct catalog *catalog, struct slice queue, uint64_t id
 	return STATEMENT_NUMBER(catalog, STATEMENT_QUEUE_NEWER, ret_id, sql_name(queue), sql_number(id));
 }
 
+int catalog_queue_completed(struct catalog *catalog, struct slice queue, uint64_t id, uint64_t *ret_id)
+{
+	return STATEMENT_NUMBER(catalog, STATEMENT_QUEUE_COMPLETED, ret_id, sql_name(queue), sql_number(id));
+}
+
 int catalog_replaced_put(struct catalog *catalog, uint64_t id, uint64_t successor)
 {
 	return STATEMENT_RUN(catalog, STATEMENT_REPLACED_PUT, sql_number(id), sql_number(successor));
@@ -61,9 +66,15 @@ int catalog_instance_set_queue(struct catalog *catalog, uint64_t id, struct slic
 	return STATEMENT_RUN(catalog, STATEMENT_INSTANCE_SET_QUEUE, sql_number(id), sql_name(queue));
 }
 
-int catalog_queue_ancestor(struct catalog *catalog, struct slice queue, uint64_t id, uint64_t *ret_id)
+int catalog_queue_ancestor(struct catalog *catalog, struct slice queue, uint64_t id, uint64_t except, uint64_t *ret_id)
 {
-	return STATEMENT_NUMBER(catalog, STATEMENT_QUEUE_ANCESTOR, ret_id, sql_name(queue), sql_number(id));
+	return STATEMENT_NUMBER(catalog, STATEMENT_QUEUE_ANCESTOR, ret_id, sql_name(queue), sql_number(id),
+	                        sql_number(except));
+}
+
+int catalog_is_ancestor(struct catalog *catalog, uint64_t ancestor, uint64_t id, uint64_t *ret_is)
+{
+	return STATEMENT_NUMBER(catalog, STATEMENT_IS_ANCESTOR, ret_is, sql_number(ancestor), sql_number(id));
 }
 
 int catalog_queue_rate(struct catalog *catalog, struct slice group, uint64_t value, msec after, uint32_t count,

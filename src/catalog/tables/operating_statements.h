@@ -9,6 +9,10 @@
 #define SQL_HAS_GIVEN_UP "state IN ('failed', 'cancelled', 'stuck')"
 
 /* clang-format off */
+/* The table `up` has the instance ?2 and those that await it, directly or through others. */
+#define WITH_ANCESTORS "WITH RECURSIVE up(id) AS (SELECT ?2 UNION" \
+	" SELECT parent FROM up CROSS JOIN instance_parent ON instance = id WHERE NOT detached)"
+
 /* The listeners of an event that have no open wait for it. The instance that has waited most recently comes first. */
 #define IDLE_LISTENERS \
 	"SELECT instance FROM event_listener AS l INDEXED BY event_listener_event" \
@@ -76,15 +80,20 @@
 	X(STATEMENT_QUEUE_LAST, "SELECT instance FROM queue_entry WHERE queue = ?1 ORDER BY position DESC LIMIT 1") \
 	X(STATEMENT_QUEUE_OLDER, "SELECT instance FROM queue_entry INDEXED BY queue_entry_order" \
 	  " WHERE queue = ?1 AND instance < ?2 AND position < ?3 ORDER BY position DESC LIMIT 1") \
-	X(STATEMENT_QUEUE_ANCESTOR, "WITH RECURSIVE up(id) AS (SELECT ?2 UNION" \
-	  " SELECT parent FROM up CROSS JOIN instance_parent ON instance = id WHERE NOT detached)" \
-	  " SELECT max(id) FROM up CROSS JOIN queue_entry NOT INDEXED ON instance = id WHERE queue = ?1") \
+	X(STATEMENT_QUEUE_ANCESTOR, WITH_ANCESTORS \
+	  " SELECT max(id) FROM up CROSS JOIN queue_entry NOT INDEXED ON instance = id WHERE queue = ?1 AND id <> ?3") \
+	X(STATEMENT_IS_ANCESTOR, WITH_ANCESTORS \
+	  " SELECT 1 FROM up CROSS JOIN pi_instance USING (id) WHERE id = ?1 AND finished_ms IS NULL") \
 	X(STATEMENT_QUEUE_RATE, "SELECT iif(sum(starts) >= ?4, min(time_ms), 0) FROM rate_value_window" \
 	  " INDEXED BY rate_value_window_queue WHERE process = ?1 AND " SQL_IS_RATE_OF_QUEUE " AND value = ?2 AND time_ms > ?3") \
 	X(STATEMENT_QUEUE_NEWER, "SELECT instance FROM queue_entry INDEXED BY queue_entry_order" \
 	  " WHERE queue = ?1 AND instance > ?2 ORDER BY position DESC LIMIT 1") \
+	X(STATEMENT_QUEUE_COMPLETED, "SELECT id FROM pi_instance INDEXED BY pi_instance_queue" \
+	  " WHERE queue = ?1 AND id > ?2 AND state = 'completed' ORDER BY id LIMIT 1") \
+	X(STATEMENT_BACKLOGS, "SELECT process, phase = 'queued', count(*) FROM pi_instance INDEXED BY pi_instance_waiting" \
+	  " WHERE " SQL_INSTANCE_WAITS " GROUP BY process, phase ORDER BY process, phase") \
 	X(STATEMENT_INSTANCE_SET_QUEUE, "UPDATE pi_instance SET queue = ?2 WHERE id = ?1") \
-	X(STATEMENT_REPLACED_PUT, "INSERT INTO replaced_instance VALUES (?1, ?2)") \
+	X(STATEMENT_REPLACED_PUT, "INSERT OR IGNORE INTO replaced_instance VALUES (?1, ?2)") \
 	X(STATEMENT_REPLACED_READ, "SELECT successor FROM replaced_instance WHERE instance = ?1") \
 	X(STATEMENT_REPLACED_OLDER, "INSERT OR IGNORE INTO replaced_instance SELECT id, ?2 FROM pi_instance" \
 	  " INDEXED BY pi_instance_queue WHERE queue = ?1 AND id < ?2 AND state <> 'expired' AND id > coalesce((" \

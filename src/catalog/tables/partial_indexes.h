@@ -1,7 +1,8 @@
-/* The conditions of the partial indexes of migration 13. A query must repeat a condition to use its index. */
+/* The conditions of the partial indexes of migrations 13 and 14. A query must repeat a condition to use its index. */
 #ifndef CLUSTERD_CATALOG_PARTIAL_INDEXES_H
 #define CLUSTERD_CATALOG_PARTIAL_INDEXES_H
 
+#define SQL_INSTANCE_WAITS "(phase = 'delayed' OR phase = 'queued')"
 #define SQL_IS_RATE_OF_QUEUE "substr(process, -1) = '['"
 /* The text is EVENT_WAIT_PREFIX of records/events.h. */
 #define SQL_IS_EVENT(column) "substr(" column ", 1, 15) = 'clusterd:event:'"

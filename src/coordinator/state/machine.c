@@ -319,6 +319,8 @@ int machine_create(struct catalog *catalog, struct machine **ret_machine, struct
 		code = paused_processes_load(machine, error);
 	if (code == 0)
 		code = call_queues_load(machine, error);
+	if (code == 0)
+		code = process_facts_load(machine, error);
 	catalog_recent_begin(catalog, machine->applied_index);
 	if (code != 0) {
 		machine_destroy(machine);

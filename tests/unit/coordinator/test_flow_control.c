@@ -89,6 +89,7 @@ static void a_debounced_instance_fails_if_it_has_no_other_arguments_or_has_accep
 			passes(fixture, 100);
 	}
 	instance_answers(fixture, 1, FAIL);
+	passes(fixture, 0);
 	instance_answers(fixture, 2, REJECT);
 	instance_answers(fixture, 2, REJECT);
 	starts_main(fixture, 5);
@@ -247,9 +248,7 @@ static void an_instance_does_not_run_again_after_a_later_start(void **state)
 	assert_stale(fixture, 1, "workflow 2 has replaced it");
 	assert_stale(fixture, 2, "workflow 3 has replaced it");
 	declares(fixture, "workflows", ",\"flow\":{\"concurrency\":1}");
-	retries(fixture, 1);
-	assert_tells(fixture, STATES, "1|running|1,2|failed|2");
-	instance_answers(fixture, 1, RETURN);
+	assert_stale(fixture, 1, "workflow 2 has replaced it");
 	asks(fixture, &ENTRY_CONTROL(.instance = 1, .action = CONTROL_DELETE));
 	assert_tells(fixture, "SELECT instance FROM replaced_instance", "2");
 }
@@ -320,6 +319,139 @@ static void a_start_that_a_debounce_has_left_behind_does_not_run_later(void **st
 	assert_stale(fixture, 3, "workflow 1 has replaced it");
 }
 
+/* Makes a debounced start in the way that `by_key` selects, and lets its delay pass. */
+static void debounced_run(struct machine_fixture *fixture, bool by_key, const char *args)
+{
+	if (by_key)
+		debounces(fixture, args);
+	else
+		starts(fixture, "Main", args);
+	passes(fixture, 100);
+}
+
+static void assert_serial(struct machine_fixture *fixture, bool by_key)
+{
+	declares(fixture, "workflows", by_key ? "" : DEBOUNCE);
+	debounced_run(fixture, by_key, "{\"n\":1}");
+	asks(fixture, &ENTRY_CONTROL(.instance = 1, .action = CONTROL_PAUSE));
+	debounced_run(fixture, by_key, "{\"n\":2}");
+	debounced_run(fixture, by_key, "{\"n\":3}");
+	assert_tells(fixture, STATES, "1|paused|1,2|queued|3");
+	asks(fixture, &ENTRY_CONTROL(.instance = 1, .action = CONTROL_RESUME));
+	function_answers(fixture, FAIL);
+	passes(fixture, 0);
+	assert_stale(fixture, 1, "could overwrite newer work");
+	instance_answers(fixture, 2, FAIL);
+	retries(fixture, 2);
+	instance_answers(fixture, 2, RETURN);
+	assert_tells(fixture, STATES, "1|failed|1,2|completed|3");
+	asks(fixture, &ENTRY_CONTROL(.instance = 2, .action = CONTROL_DELETE));
+	assert_stale(fixture, 1, "workflow 2 has replaced it");
+}
+
+static void the_debounce_of_a_workflow_is_serial(void **state)
+{
+	assert_serial(*state, false);
+}
+
+static void the_debounce_of_a_start_is_serial(void **state)
+{
+	assert_serial(*state, true);
+}
+
+static void a_declared_concurrency_lets_debounced_runs_overlap(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	declares(fixture, "workflows", ",\"flow\":{\"debounce_ms\":100,\"concurrency\":2}");
+	for (int n = 1; n <= 3; n++)
+		debounced_run(fixture, false, "{\"n\":0}");
+	assert_tells(fixture, STATES, "1|running|0,2|running|0,3|queued|0");
+	function_answers(fixture, FAIL);
+	assert_stale(fixture, 1, "is newer and has not finished");
+}
+
+static void a_debounced_start_does_not_overtake_a_retry(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	declares(fixture, "workflows", ",\"flow\":{\"debounce_ms\":100,\"rate\":\"1/1s\"}");
+	debounced_run(fixture, false, "{\"n\":1}");
+	function_answers(fixture, FAIL);
+	retries(fixture, 1);
+	asks(fixture, &ENTRY_START(.process = BYTES("Main"), .args = BYTES("{\"n\":2}"), .priority = 5));
+	passes(fixture, 100);
+	passes(fixture, 1000);
+	passes(fixture, 0);
+	assert_tells(fixture, STATES, "1|running|1,2|queued|2");
+}
+
+#define CHILD(ref, members) "{'op':'start','ref':" #ref ",'name':'Main','args':{'n':" #ref "}" members "}"
+#define BY_KEY ",'key':'k','options':{'debounce_ms':100}"
+#define DETACHED ",'detached':true"
+#define REFUSED "SELECT instance, ref FROM pi_call WHERE state = 'failed' ORDER BY 1, 2"
+
+static void a_run_must_detach_the_next_run_of_its_value(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	declares(fixture, "workflows", DEBOUNCE);
+	debounced_run(fixture, false, "{\"n\":0}");
+	function_answers(fixture, CHILD(1, "") "," CHILD(2, DETACHED));
+	passes(fixture, 100);
+	assert_tells(fixture, REFUSED, "1|1");
+	assert_tells(fixture, STATES, "1|running|0,2|queued|2");
+}
+
+static void a_run_and_its_child_must_detach_the_next_run_of_its_key(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	declares(fixture, "workflows", "");
+	debounced_run(fixture, true, "{\"n\":0}");
+	function_answers(fixture, CHILD(1, "") "," CHILD(2, BY_KEY));
+	instance_answers(fixture, 2, CHILD(1, BY_KEY));
+	function_answers(fixture, CHILD(3, BY_KEY DETACHED));
+	instance_answers(fixture, 2, CHILD(2, BY_KEY) "," CHILD(3, BY_KEY DETACHED));
+	passes(fixture, 100);
+	assert_tells(fixture, REFUSED, "1|2,2|1,2|2");
+	assert_tells(fixture, STATES, "1|running|0,2|running|1,3|queued|3");
+	asks(fixture, &ENTRY_CONTROL(.instance = 1, .action = CONTROL_TERMINATE));
+	passes(fixture, 0);
+	assert_non_null(activation_of(fixture, 3));
+}
+
+static void debounced_runs_of_an_older_cluster_go_on(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	fixture->version = FEATURE_START_RULES;
+	declares(fixture, "workflows", DEBOUNCE);
+	for (int n = 1; n <= 3; n++)
+		debounced_run(fixture, false, "{\"n\":0}");
+	function_answers(fixture, FAIL);
+	instance_answers(fixture, 2, RETURN);
+	retries(fixture, 1);
+	assert_tells(fixture, STATES, "1|running|0,2|completed|0,3|running|0");
+	function_answers(fixture, FAIL);
+	instance_answers(fixture, 3, CHILD(1, ""));
+	assert_tells(fixture, "SELECT count(*) FROM replaced_instance", "0");
+	fixture->version = 0;
+	passes(fixture, 100);
+	debounced_run(fixture, false, "{\"n\":5}");
+	instance_answers(fixture, 4, RETURN);
+	passes(fixture, 0);
+	assert_tells(fixture, STATES, "1|failed|0,2|completed|0,3|running|0,4|completed|1,5|queued|5");
+}
+
+static void a_run_that_an_older_cluster_has_followed_does_not_run_again(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	fixture->version = FEATURE_START_RULES;
+	declares(fixture, "workflows", DEBOUNCE);
+	for (int n = 1; n <= 2; n++)
+		debounced_run(fixture, false, "{}");
+	function_answers(fixture, FAIL);
+	instance_answers(fixture, 2, RETURN);
+	fixture->version = 0;
+	assert_stale(fixture, 1, "workflow 2 has replaced it");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -337,6 +469,14 @@ int main(void)
 		MACHINE_TEST(a_fork_counts_as_a_later_start),
 		MACHINE_TEST(an_instance_from_before_the_rules_obeys_them),
 		MACHINE_TEST(a_start_that_a_debounce_has_left_behind_does_not_run_later),
+		MACHINE_TEST(the_debounce_of_a_workflow_is_serial),
+		MACHINE_TEST(the_debounce_of_a_start_is_serial),
+		MACHINE_TEST(a_declared_concurrency_lets_debounced_runs_overlap),
+		MACHINE_TEST(a_debounced_start_does_not_overtake_a_retry),
+		MACHINE_TEST(a_run_must_detach_the_next_run_of_its_value),
+		MACHINE_TEST(a_run_and_its_child_must_detach_the_next_run_of_its_key),
+		MACHINE_TEST(debounced_runs_of_an_older_cluster_go_on),
+		MACHINE_TEST(a_run_that_an_older_cluster_has_followed_does_not_run_again),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

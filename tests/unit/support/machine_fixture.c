@@ -8,6 +8,8 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "catalog/tables/activity.h"
+#include "coordinator/state/instances/process_facts.h"
 
 #include <inttypes.h>
 #include <sqlite3.h>
@@ -207,11 +209,31 @@ void machine_fixture_begin(struct machine_fixture *fixture)
 	fixture->open = true;
 }
 
+static void add_backlog(void *context, struct slice workflow, bool is_queued, uint64_t count)
+{
+	(void)workflow;
+	((uint64_t *)context)[is_queued] += count;
+}
+
+/* The backlogs in memory must follow every change of a phase. */
+static void check_backlogs(const struct machine_fixture *fixture)
+{
+	uint64_t stored[2] = {0}, counted[2] = {0};
+	assert_int_equal(catalog_backlogs(fixture->catalog, add_backlog, stored), 0);
+	for (const struct process_facts *facts = machine_process_facts(fixture->machine); facts != NULL;
+	     facts = facts->hh.next) {
+		counted[0] += facts->delayed;
+		counted[1] += facts->queued;
+	}
+	assert_memory_equal(counted, stored, sizeof stored);
+}
+
 void machine_fixture_commit(struct machine_fixture *fixture)
 {
 	struct error error = {0};
 	must(machine_commit(fixture->machine, &error), &error);
 	fixture->open = false;
+	check_backlogs(fixture);
 	take_effects(fixture);
 }
 

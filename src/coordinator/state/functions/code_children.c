@@ -16,6 +16,7 @@
 #include "catalog/tables/requests.h"
 #include "coordinator/state/instances/cleanup.h"
 #include "coordinator/state/instances/control.h"
+#include "coordinator/state/instances/declared_queues.h"
 #include "coordinator/state/instances/flow_control.h"
 #include "coordinator/state/instances/instance_keys.h"
 #include "coordinator/state/instances/requests.h"
@@ -168,7 +169,7 @@ static int start_new(struct machine *machine, struct call *call, struct catalog_
 	link.started = stand_in.id == 0;
 	link.child = link.started ? machine->next_instance : stand_in.id;
 	if (code == 0 && link.started && previous != 0)
-		code = instance_key_pass_on(machine, previous);
+		code = flow_take_key(machine, origin, previous);
 	if (code != 0 || !link.started)
 		return code != 0 ? code : join(machine, call, &link);
 	code = link_child(machine, call, &link); /* The link comes first, since the child may finish at once. */
@@ -190,12 +191,10 @@ static int meet_holder(struct machine *machine, struct call *call, struct catalo
 		struct error unused;
 		if ((code = machine_load(machine, link.child, &holder, &unused)) != 0)
 			return code;
-		if (holder == NULL || running_is_ending(machine, holder, SLICE("")) ||
-		    (options->debounce != 0 && (!running_waits(holder) || holder->step != 0)))
+		if (holder == NULL || running_is_ending(machine, holder, SLICE("")) || flow_follows(origin, holder))
 			return start_new(machine, call, link, origin, options, link.child);
-		if (options->debounce != 0 && flow_keeps_queue(origin, holder) &&
-		    (origin->queue.size == 0 || queue_refuses_child(holder, origin->queue)))
-			code = running_debounce(machine, holder, origin, options->debounce, options->debounce_max);
+		if (options->debounce != 0)
+			code = flow_debounce(machine, holder, origin);
 	}
 	if (code == 0 && machine->version >= FEATURE_SETTLED_ENDS)
 		code = compare_with_holder(machine, origin, link.child, &why);
@@ -212,13 +211,14 @@ static int start_or_join(struct machine *machine, struct call *call, const struc
 {
 	struct catalog_link link = {.parent = call->owner->id, .ref = call->ref, .detached = command->detached};
 	struct error why = {0};
-	int code = link.detached ? 0 : flow_check_ancestors(machine, origin, link.parent, &why);
-	if (code != 0 || why.code != 0)
-		return code != 0 ? code : operation_refuse(machine, call, &why);
-	code = origin->key.size != 0
-	               ? catalog_instance_by_key(machine->catalog, origin->key, command->name, &link.child)
-	               : ERR_NOT_FOUND;
-	if (code == ERR_CONFLICT || (code == 0 && link.child == link.parent)) {
+	int code = origin->key.size != 0
+	                   ? catalog_instance_by_key(machine->catalog, origin->key, command->name, &link.child)
+	                   : ERR_NOT_FOUND;
+	int checked = link.detached ? 0 : flow_check_ancestors(machine, origin, link.parent, link.child, &why);
+	if (checked != 0 || why.code != 0)
+		return checked != 0 ? checked : operation_refuse(machine, call, &why);
+	bool may_follow_itself = origin->debounce != 0 && debounces_are_serial(machine);
+	if (code == ERR_CONFLICT || (code == 0 && link.child == link.parent && !may_follow_itself)) {
 		error_set(&why, ERR_CONFLICT, "the key \"%.*s\" belongs to %s", SLICE_ARGS(origin->key),
 		          code == 0 ? "this instance itself" : "an instance of another workflow");
 		return operation_refuse(machine, call, &why);
@@ -270,6 +270,8 @@ static int apply_options(struct machine *machine, const struct child_options *op
                          struct buffer *reuse, struct error *why)
 {
 	origin->releases_files = options->release_files;
+	origin->debounce = options->debounce;
+	origin->debounce_max = options->debounce_max;
 	if (options->at_ms != 0 || options->debounce != 0)
 		origin->due_ms = options->at_ms != 0 ? options->at_ms : machine->now + options->debounce;
 	if (options->resume || options->no_cache || options->rerun[0] != '\0') {

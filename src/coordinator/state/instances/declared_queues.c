@@ -37,6 +37,11 @@ const struct start_rules *flow_rules(const struct definition *workflow)
 	return has_flow(workflow) ? workflow->rules : NULL;
 }
 
+uint32_t flow_concurrency(const struct machine *machine, const struct start_rules *rules)
+{
+	return rules->limits.concurrency == 0 && flow_is_serial(machine, rules) ? 1 : rules->limits.concurrency;
+}
+
 void declared_queue_name(const struct start_rules *rules, struct slice workflow, struct slice args, struct buffer *out)
 {
 	struct buffer canonical = BUFFER_EMPTY;
@@ -97,7 +102,9 @@ int declared_queue_older(struct machine *machine, struct slice queue, uint64_t i
 int declared_queue_join(struct machine *machine, const struct start_rules *rules, const struct running *running)
 {
 	assert(running->priority >= -PRIORITY_MAX && running->priority <= PRIORITY_MAX);
-	uint64_t rank = (uint64_t)(PRIORITY_MAX + 1 - running->priority);
+	/* A debounced start must not overtake a retry, which would then overwrite its work. */
+	int32_t priority = flow_is_serial(machine, rules) ? 0 : running->priority;
+	uint64_t rank = (uint64_t)(PRIORITY_MAX + 1 - priority);
 	int code = catalog_queue_place(machine->catalog, text_slice(running->queue), running->id,
 	                               rank * WAITING + machine->history_seq);
 	return code != 0 ? code : declared_queue_advance(machine, rules, text_slice(running->queue), NULL);
@@ -138,12 +145,20 @@ int declared_queue_advance(struct machine *machine, const struct start_rules *ru
                            uint64_t *ret_first)
 {
 	const struct process_settings *limits = &rules->limits;
+	uint32_t concurrency = flow_concurrency(machine, rules);
 	uint64_t turns = 0;
-	int code = limits->concurrency != 0 ? catalog_queue_count(machine->catalog, queue, WAITING, &turns) : 0;
+	int code = concurrency != 0 ? catalog_queue_count(machine->catalog, queue, WAITING, &turns) : 0;
 	for (; code == 0 && (limits->concurrency == 0 || turns < limits->concurrency); turns++) {
 		uint64_t next = 0;
 		msec due = 0;
 		code = catalog_queue_next(machine->catalog, queue, WAITING, DELAYED, &next);
+		/* Under release 0.11, a debounced run could await the next one. That one cannot wait for its end. */
+		if (code == 0 && next != 0 && concurrency != 0 && turns >= concurrency) {
+			uint64_t ancestor = 0;
+			if ((code = catalog_queue_ancestor(machine->catalog, queue, next, next, &ancestor)) != 0 ||
+			    ancestor == 0)
+				return code;
+		}
 		if (code == 0 && next != 0 && limits->rate_count != 0)
 			code = take_from_rate(machine, limits, queue, &due);
 		if (code != 0 || next == 0)

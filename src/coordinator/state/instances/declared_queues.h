@@ -5,6 +5,19 @@
 #include "coordinator/state/internal.h"
 #include "workflow/code/start_rules.h"
 
+/* Whether the runs of a debounce are serial and supersede each other. They do not in the entries of release 0.11. */
+static inline bool debounces_are_serial(const struct machine *machine)
+{
+	return machine->version >= FEATURE_LEFT_VOLUMES;
+}
+
+static inline bool flow_is_serial(const struct machine *machine, const struct start_rules *rules)
+{
+	return rules->debounce != 0 && debounces_are_serial(machine);
+}
+
+/* Returns how many instances of one value may run at a time, or 0 if there is no limit. */
+uint32_t flow_concurrency(const struct machine *machine, const struct start_rules *rules);
 /* Returns the rules for the new instances of a workflow, or NULL if its newest version declares no flow control. */
 const struct start_rules *flow_rules(const struct definition *workflow);
 /* Appends the name of the queue for these arguments, as in `Sync[acme]`. */

@@ -4,6 +4,7 @@
 #include "coordinator/state/cluster/stored_files.h"
 #include "coordinator/state/functions/code_hooks.h"
 #include "coordinator/state/instances/internal.h"
+#include "coordinator/state/instances/process_facts.h"
 #include "coordinator/state/instances/reuse.h"
 #include "coordinator/state/jobs/internal.h"
 #include "base/json.h"
@@ -307,6 +308,8 @@ int running_finish(struct machine *machine, struct running *running, const char 
 		code = instance_key_finished(machine, running->id, &successor);
 	if (code == 0 && successor != 0)
 		code = running_call_up(machine, successor);
+	if (running_waits(running))
+		running_set_phase(machine, running, PHASE_NONE);
 	/* Out of sight at once; its calls are written, and its memory released, by the flush. */
 	cache_remove(machine, running);
 	HASH_DELETE(hh, machine->instances, running);
@@ -331,7 +334,7 @@ int running_mark_cancelling(struct machine *machine, struct running *running, st
 {
 	if (machine->version < FEATURE_QUEUES)
 		return 0;
-	running->phase = PHASE_CANCELLING;
+	running_set_phase(machine, running, PHASE_CANCELLING);
 	running_calls_changed(machine, running);
 	int code = running_flush(machine, running);
 	return code != 0 ? error_set(error, code, "the catalog failed: %s", catalog_error(machine->catalog)) : 0;

@@ -2,6 +2,10 @@
  * all the unfinished instances with that value. The last of them takes the arguments of a debounced start if it has not
  * begun, and otherwise makes the workflow busy.
  *
+ * A debounce applies to that value, or to the key if a single start asks for it. Either way, an instance takes the
+ * arguments of later starts until it begins, the next one waits for its end, and the table replaced_instance then keeps
+ * it from running again.
+ *
  * A replacement cancels nothing until a worker has accepted its arguments, which a probe finds out (code_first.c). It
  * then waits in the queue until the cancelled instances have ended. */
 #include "coordinator/state/instances/flow_control.h"
@@ -14,17 +18,42 @@
 #include "coordinator/state/instances/control.h"
 #include "coordinator/state/instances/declared_queues.h"
 #include "coordinator/state/instances/displaced_starts.h"
+#include "coordinator/state/instances/instance_keys.h"
 
-bool flow_keeps_queue(const struct instance_origin *origin, const struct running *holder)
+static bool is_queue_of(const struct start_rules *rules, const struct instance_origin *origin, struct slice name)
+{
+	struct buffer queue = BUFFER_EMPTY;
+	declared_queue_name(rules, origin->workflow->name, origin->args, &queue);
+	bool is_equal = slice_equal(buffer_slice(&queue), name);
+	buffer_finish(&queue);
+	return is_equal;
+}
+
+static bool has_begun(const struct running *running)
+{
+	return !running_waits(running) || running->step != 0;
+}
+
+bool flow_follows(const struct instance_origin *origin, const struct running *holder)
+{
+	return origin->debounce != 0 && has_begun(holder);
+}
+
+int flow_debounce(struct machine *machine, struct running *holder, const struct instance_origin *origin)
 {
 	const struct start_rules *rules = flow_rules(origin->workflow);
-	struct buffer queue = BUFFER_EMPTY;
-	if (rules == NULL || holder->queue == NULL)
-		return true;
-	declared_queue_name(rules, origin->workflow->name, origin->args, &queue);
-	bool keeps = slice_equal(buffer_slice(&queue), text_slice(holder->queue));
-	buffer_finish(&queue);
-	return keeps;
+	if ((origin->queue.size != 0 && !queue_refuses_child(holder, origin->queue)) ||
+	    (rules != NULL && holder->queue != NULL && !is_queue_of(rules, origin, text_slice(holder->queue))))
+		return 0;
+	return running_debounce(machine, holder, origin, origin->debounce, origin->debounce_max);
+}
+
+int flow_take_key(struct machine *machine, const struct instance_origin *origin, uint64_t previous)
+{
+	int code = instance_key_pass_on(machine, previous);
+	if (code != 0 || origin->debounce == 0 || !debounces_are_serial(machine))
+		return code;
+	return catalog_replaced_put(machine->catalog, previous, machine->next_instance);
 }
 
 int flow_check(const struct machine *machine, const struct instance_origin *origin, struct error *why)
@@ -56,15 +85,24 @@ int flow_check(const struct machine *machine, const struct instance_origin *orig
 }
 
 int flow_check_ancestors(struct machine *machine, const struct instance_origin *origin, uint64_t parent,
-                         struct error *why)
+                         uint64_t holder, struct error *why)
 {
 	const struct start_rules *rules = flow_rules(origin->workflow);
 	struct buffer queue = BUFFER_EMPTY;
 	uint64_t ancestor = 0;
-	if (rules == NULL || rules->limits.concurrency == 0)
-		return 0;
+	/* An instance that has taken a key counts as awaiting the previous one, so this finds a waiting holder too. */
+	int code = holder != 0 && origin->debounce != 0 && debounces_are_serial(machine)
+	                   ? catalog_is_ancestor(machine->catalog, holder, parent, &ancestor)
+	                   : 0;
+	if (ancestor != 0)
+		error_set(why, ERR_INVALID,
+		          "the child could not begin before the instance with the key \"%.*s\", which awaits it, has "
+		          "ended; detach the child",
+		          SLICE_ARGS(origin->key));
+	if (code != 0 || ancestor != 0 || rules == NULL || flow_concurrency(machine, rules) == 0)
+		return code;
 	declared_queue_name(rules, origin->workflow->name, origin->args, &queue);
-	int code = catalog_queue_ancestor(machine->catalog, buffer_slice(&queue), parent, &ancestor);
+	code = catalog_queue_ancestor(machine->catalog, buffer_slice(&queue), parent, 0, &ancestor);
 	if (code == 0 && ancestor != 0)
 		error_set(
 			why, ERR_INVALID,
@@ -93,7 +131,7 @@ static int find_last(struct machine *machine, const struct start_rules *rules, c
 static struct stand_in stand_in_of(const struct machine *machine, const struct start_rules *rules,
                                    const struct running *last)
 {
-	if (last != NULL && rules->debounce != 0 && running_waits(last) && last->step == 0)
+	if (last != NULL && rules->debounce != 0 && !has_begun(last))
 		return (struct stand_in){last->id, false};
 	if (last != NULL && rules->when_busy == WHEN_BUSY_SKIP && !running_is_ending(machine, last, SLICE("")))
 		return (struct stand_in){last->id, true};
@@ -141,11 +179,23 @@ static int replace_older(struct machine *machine, uint64_t successor, struct err
 	return code;
 }
 
-static bool replaces(const struct machine *machine, const struct running *running)
+/* Returns NULL unless the instance is in a queue of its workflow's present flow control. */
+static const struct start_rules *own_rules(const struct machine *machine, const struct running *running)
 {
 	const struct start_rules *rules = running->queue != NULL ? flow_rules(running->workflow) : NULL;
-	return rules != NULL && rules->when_busy == WHEN_BUSY_REPLACE &&
-	       declared_queue_rules(machine, text_slice(running->queue)) == rules;
+	return rules != NULL && declared_queue_rules(machine, text_slice(running->queue)) == rules ? rules : NULL;
+}
+
+static bool replaces(const struct machine *machine, const struct running *running)
+{
+	const struct start_rules *rules = own_rules(machine, running);
+	return rules != NULL && rules->when_busy == WHEN_BUSY_REPLACE;
+}
+
+/* Whether a later start keeps the earlier instances of its value from running again. */
+static bool supersedes(const struct machine *machine, const struct start_rules *rules)
+{
+	return rules != NULL && (rules->when_busy == WHEN_BUSY_REPLACE || flow_is_serial(machine, rules));
 }
 
 int flow_accepted(struct machine *machine, struct running *running)
@@ -178,7 +228,7 @@ int flow_replace(struct machine *machine, struct running *running, bool *ret_rep
 int flow_finished(struct machine *machine, struct running *running)
 {
 	int code = displaced_forget(machine, running);
-	if (code != 0 || running->rejected || !replaces(machine, running))
+	if (code != 0 || running->rejected || !supersedes(machine, own_rules(machine, running)))
 		return code;
 	return catalog_replace_older(machine->catalog, text_slice(running->queue), running->id);
 }
@@ -202,24 +252,18 @@ struct text *flow_queue_of_retry(const struct machine *machine, const struct ins
 	return name;
 }
 
-static bool is_own_queue(const struct start_rules *rules, const struct instance_origin *old)
-{
-	struct buffer queue = BUFFER_EMPTY;
-	declared_queue_name(rules, old->workflow->name, old->args, &queue);
-	bool is_own = slice_equal(buffer_slice(&queue), old->queue);
-	buffer_finish(&queue);
-	return is_own;
-}
-
 int flow_check_rerun(struct machine *machine, const struct instance_origin *old, uint64_t id, struct answer *ret_answer)
 {
 	const struct definition *workflow = old->workflow;
 	const struct start_rules *rules = flow_rules(workflow);
 	struct slice queue = old->queue;
 	uint64_t successor = 0, unfinished = 0;
-	if (rules == NULL || rules->when_busy != WHEN_BUSY_REPLACE)
+	bool by_queue = supersedes(machine, rules);
+	/* A single start can ask for a debounce unless the workflow declares `when_busy`. */
+	bool by_key = debounces_are_serial(machine) && (rules == NULL || rules->when_busy == WHEN_BUSY_WAIT);
+	if (!by_queue && !by_key)
 		return 0;
-	if (!is_own_queue(rules, old)) {
+	if (by_queue && !is_queue_of(rules, old, queue)) {
 		*ret_answer = answer_error(ERR_CONFLICT,
 		                           "workflow %llu was started before %.*s had its present flow control, so it "
 		                           "could overwrite newer work; start the workflow again",
@@ -227,8 +271,11 @@ int flow_check_rerun(struct machine *machine, const struct instance_origin *old,
 		return 0;
 	}
 	int code = catalog_replaced_read(machine->catalog, id, &successor);
-	if (code == 0 && successor == 0)
+	if (code == 0 && successor == 0 && by_queue)
 		code = catalog_queue_newer(machine->catalog, queue, id, &unfinished);
+	/* Release 0.11 has recorded no successors for a debounce. */
+	if (code == 0 && successor == 0 && unfinished == 0 && by_queue && debounces_are_serial(machine))
+		code = catalog_queue_completed(machine->catalog, queue, id, &successor);
 	if (successor != 0 || unfinished != 0)
 		*ret_answer = answer_error(
 			ERR_CONFLICT,

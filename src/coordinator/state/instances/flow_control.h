@@ -12,11 +12,16 @@ struct stand_in {
 
 /* Fails if the options of a start conflict with the declaration. */
 int flow_check(const struct machine *machine, const struct instance_origin *origin, struct error *why);
-/* Sets `why` if `parent`, or an instance that awaits it, holds a place that the child may need. Returns the catalog's code. */
+/* Sets `why` if `parent`, or an instance that awaits it, holds a place that the child may need. `holder` is the instance
+ * that has the child's key, or 0. Returns the catalog's code. */
 int flow_check_ancestors(struct machine *machine, const struct instance_origin *origin, uint64_t parent,
-                         struct error *why);
-/* Whether a debounced start would stay in the queue that `holder` has. */
-bool flow_keeps_queue(const struct instance_origin *origin, const struct running *holder);
+                         uint64_t holder, struct error *why);
+/* Whether a start must take the key from `holder`, because the start is debounced and `holder` has begun. */
+bool flow_follows(const struct instance_origin *origin, const struct running *holder);
+/* Gives `holder` the arguments of a debounced start, unless that start belongs to another queue. */
+int flow_debounce(struct machine *machine, struct running *holder, const struct instance_origin *origin);
+/* Takes the key from `previous` for the instance of `origin`, which the caller must insert next. */
+int flow_take_key(struct machine *machine, const struct instance_origin *origin, uint64_t previous);
 /* These return the catalog's code. The first changes nothing. The second debounces the instance that the first finds, or
  * else delays `origin`. */
 int flow_find(struct machine *machine, const struct instance_origin *origin, struct stand_in *ret_stand_in);

@@ -29,16 +29,55 @@ static struct process_facts *find(const struct machine *machine, struct slice na
 	return facts;
 }
 
-static struct process_facts *need(struct machine *machine, const struct definition *process)
+/* `name` must last as long as the machine. */
+static struct process_facts *find_or_add(struct machine *machine, struct slice name)
 {
-	struct process_facts *facts = find(machine, process->name);
+	struct process_facts *facts = find(machine, name);
 	if (facts != NULL)
 		return facts;
 	facts = mem_zero(sizeof *facts);
-	facts->process = process;
+	facts->name = name;
 	facts->unpaused_waits = (struct heap){.before = began_before, .moved = wait_moved};
-	HASH_ADD_KEYPTR(hh, machine->process_facts, process->name.data, process->name.size, facts);
+	HASH_ADD_KEYPTR(hh, machine->process_facts, name.data, name.size, facts);
 	return facts;
+}
+
+static struct process_facts *need(struct machine *machine, const struct definition *process)
+{
+	struct process_facts *facts = find_or_add(machine, process->name);
+	if (facts->process == NULL)
+		facts->process = process;
+	return facts;
+}
+
+static uint64_t *backlog_of(struct machine *machine, const struct definition *workflow, bool is_queued)
+{
+	struct process_facts *facts = find_or_add(machine, workflow->name);
+	return is_queued ? &facts->queued : &facts->delayed;
+}
+
+static void backlog_loaded(void *context, struct slice name, bool is_queued, uint64_t count)
+{
+	struct machine *machine = context;
+	const struct definition *workflow = registry_find(machine->registry, name, 0);
+	if (workflow != NULL) /* The damage is reported when such an instance is loaded. */
+		*backlog_of(machine, workflow, is_queued) = count;
+}
+
+int process_facts_load(struct machine *machine, struct error *error)
+{
+	int code = catalog_backlogs(machine->catalog, backlog_loaded, machine);
+	return code != 0 ? error_set(error, code, "the catalog cannot be read: %s", catalog_error(machine->catalog))
+	                 : 0;
+}
+
+void running_set_phase(struct machine *machine, struct running *running, enum phase phase)
+{
+	if (running_waits(running))
+		--*backlog_of(machine, running->workflow, running->phase == PHASE_QUEUED);
+	running->phase = phase;
+	if (running_waits(running))
+		++*backlog_of(machine, running->workflow, phase == PHASE_QUEUED);
 }
 
 const struct process_facts *machine_process_facts(const struct machine *machine)

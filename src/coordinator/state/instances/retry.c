@@ -12,6 +12,7 @@
 #include "catalog/tables/held.h"
 #include "coordinator/state/functions/code_internal.h"
 #include "coordinator/state/instances/deadlines.h"
+#include "coordinator/state/instances/declared_queues.h"
 #include "coordinator/state/instances/emitting.h"
 #include "coordinator/state/instances/flow_control.h"
 #include "coordinator/state/instances/fork.h"
@@ -309,17 +310,21 @@ static int follow_newer_versions(struct machine *machine, uint64_t id, struct re
 static int prepare_retry(struct machine *machine, const Log__Entry *command, struct retried *retried,
                          struct answer *ret_answer, struct error *error)
 {
+	/* The refusal for a key advises to wait, which is of no use if the instance can never run again. */
+	bool checks_key_last = debounces_are_serial(machine);
 	int code = machine_flush(machine); /* it may have failed a moment ago */
 	if (code == 0)
 		code = schedule_check_retry(machine, command->retry->instance, ret_answer);
 	if (code == 0 && ret_answer->code == 0)
 		code = fork_check_retry(machine, command->retry->instance, ret_answer);
-	if (code == 0 && ret_answer->code == 0)
+	if (code == 0 && ret_answer->code == 0 && !checks_key_last)
 		code = instance_key_check_retry(machine, command->retry->instance, ret_answer);
 	if (code == 0 && ret_answer->code == 0)
 		code = read_retried(machine, command, retried, ret_answer);
 	if (code == 0 && retried->workflow != NULL)
 		code = follow_newer_versions(machine, command->retry->instance, retried, ret_answer);
+	if (code == 0 && ret_answer->code == 0 && checks_key_last)
+		code = instance_key_check_retry(machine, command->retry->instance, ret_answer);
 	if (code != 0)
 		return error_set(error, code, "the catalog failed: %s", catalog_error(machine->catalog));
 	if (ret_answer->code == 0 && retried->workflow != NULL && retried->queue != NULL)

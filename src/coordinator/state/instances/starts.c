@@ -28,6 +28,7 @@
 #include "coordinator/state/cluster/file_owners.h"
 #include "coordinator/state/instances/instance_keys.h"
 #include "coordinator/state/instances/labels.h"
+#include "coordinator/state/instances/process_facts.h"
 #include "coordinator/state/instances/queues.h"
 #include "coordinator/state/instances/requests.h"
 #include "coordinator/state/instances/signals.h"
@@ -54,11 +55,6 @@ int running_set_own_timer(struct machine *machine, uint64_t instance, msec due)
 
 /* --- queues --- */
 
-static bool is_in_queue(const struct running *running, struct slice queue)
-{
-	return running->queue != NULL && slice_equal(text_slice(running->queue), queue);
-}
-
 static const struct start_rules *rules_of_queue(const struct machine *machine, const struct running *running)
 {
 	return running->queue != NULL ? declared_queue_rules(machine, text_slice(running->queue)) : NULL;
@@ -66,12 +62,12 @@ static const struct start_rules *rules_of_queue(const struct machine *machine, c
 
 bool queue_refuses_child(const struct running *parent, struct slice queue)
 {
-	return is_in_queue(parent, queue);
+	return parent->queue != NULL && slice_equal(text_slice(parent->queue), queue);
 }
 
 static int stay_queued(struct machine *machine, struct running *running)
 {
-	running->phase = PHASE_QUEUED;
+	running_set_phase(machine, running, PHASE_QUEUED);
 	return running_flush(machine, running);
 }
 
@@ -85,7 +81,7 @@ int running_join_queue(struct machine *machine, struct running *running)
 {
 	bool has_turn = true;
 	uint64_t predecessor = 0;
-	running->phase = PHASE_NONE;
+	running_set_phase(machine, running, PHASE_NONE);
 	int code = instance_key_predecessor(machine, running->id, &predecessor);
 	if (code != 0 || (running->queue == NULL && predecessor == 0))
 		return code;
@@ -178,7 +174,7 @@ int running_wake(struct machine *machine, struct running *running, struct error 
 	if (code != 0 || !valid)
 		return catalog_failed(machine, code, error);
 	bool delayed = running->phase == PHASE_DELAYED, replaces = false;
-	running->phase = PHASE_NONE;
+	running_set_phase(machine, running, PHASE_NONE);
 	if (delayed && ((code = flow_replace(machine, running, &replaces)) != 0 || replaces))
 		return catalog_failed(machine, code, error);
 	code = delayed ? running_join_queue(machine, running) : 0;
@@ -307,7 +303,7 @@ int running_begin_or_wait(struct machine *machine, struct running *running)
 		int code = flow_replace(machine, running, &replaces);
 		return code != 0 || replaces ? code : running_begin_in_turn(machine, running);
 	}
-	running->phase = PHASE_DELAYED;
+	running_set_phase(machine, running, PHASE_DELAYED);
 	int code = history_format(machine, running->id, "delayed", 0, "{\"due_ms\":%" PRId64 "}", running->due_ms);
 	if (code == 0)
 		code = running_set_own_timer(machine, running->id, running->due_ms);
@@ -369,6 +365,8 @@ static struct instance_origin origin_of(const struct machine *machine, const Log
 		.started_by = to_slice(command->started_by),
 		.queue = to_slice(command->start->queue),
 		.labels = to_slice(command->start->labels),
+		.debounce = command->start->debounce_ms,
+		.debounce_max = command->start->debounce_max_ms,
 		.deadline = command->start->deadline_ms,
 		.releases_files = command->start->release_files,
 		.expires = command->start->expires,
@@ -424,7 +422,7 @@ static int start_new(struct machine *machine, const Log__Entry *command, uint64_
 	if (code == 0 && stand_in.id != 0)
 		return answer_with_stand_in(machine, command, stand_in, signal, ret_answer, error);
 	if (code == 0 && previous != 0)
-		code = instance_key_pass_on(machine, previous);
+		code = flow_take_key(machine, &origin, previous);
 	if (code == 0)
 		code = instance_insert(machine, &origin, &running);
 	if (code == 0 && machine->version >= FEATURE_KEPT_INSTANCES &&
@@ -519,20 +517,16 @@ static int start_or_find(struct machine *machine, const Log__Entry *command, str
 			return code != 0 ? code : start_new(machine, command, id, signal, ret_answer, error);
 	}
 	if (command->start->debounce_ms != 0 && found == 0) {
-		if (!running_waits(holder) || holder->step != 0)
-			return start_new(machine, command, id, signal, ret_answer, error);
-		/* Another queue makes it a different request, which is reported below. */
 		const struct instance_origin origin = origin_of(machine, command);
+		if (flow_follows(&origin, holder))
+			return start_new(machine, command, id, signal, ret_answer, error);
 		struct error why;
 		if (flow_check(machine, &origin, &why) != 0) {
 			*ret_answer = answer_error(why.code, "%s", why.text);
 			return 0;
 		}
-		int code = (origin.queue.size == 0 || is_in_queue(holder, origin.queue)) &&
-		                           flow_keeps_queue(&origin, holder)
-		                   ? running_debounce(machine, holder, &origin, command->start->debounce_ms,
-		                                      command->start->debounce_max_ms)
-		                   : 0;
+		/* Another queue makes it a different request, which is reported below. */
+		int code = flow_debounce(machine, holder, &origin);
 		if (code != 0)
 			return catalog_failed(machine, code, error);
 	}

@@ -16,6 +16,8 @@ struct instance_origin {
 	struct slice traceparent; /* empty: none */
 	struct slice queue;       /* empty: none */
 	msec due_ms;              /* it does not begin before this time; 0: none */
+	msec debounce;            /* This is the start's own debounce, which applies to its key, or 0. */
+	msec debounce_max;        /* This is the longest delay since the first of the merged starts. */
 	struct slice labels;      /* empty, or accepted by labels_check */
 	msec deadline;            /* a duration; 0: none */
 	bool releases_files;      /* when it completes; since FEATURE_STORED_FILES */
