@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Checks that clusterctl reads only options that are declared, because flag_value aborts on any other.
+It also fails, with clusterctl's message, if a command has more options than FLAGS_MAX.
 
     check_options.py CLUSTERCTL TREE
 
@@ -39,7 +40,7 @@ def main(clusterctl: str, tree: str) -> int:
 
     declared: dict[Name, set[str]] = {}
     for words, table, handler in commands:
-        usage = subprocess.run([clusterctl, *words.split(), "--help"], check=True, text=True, capture_output=True)
+        usage = subprocess.run([clusterctl, *words.split(), "--help"], check=True, text=True, stdout=subprocess.PIPE)
         options = re.findall(r"^  (?:-\w, )?(--[\w-]+)", usage.stdout, re.M)
         reached, pending = set(), {("", handler), (table, handler)} & bodies.keys()
         while pending:

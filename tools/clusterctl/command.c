@@ -69,7 +69,13 @@ const struct command_line *command_at(size_t index)
 	const struct command_topic *const *topic = command_topics;
 	while (index >= (*topic)->count)
 		index -= (*topic++)->count;
-	return &(*topic)->commands[index];
+	const struct command_line *command = &(*topic)->commands[index];
+	/* The compiler accepts an option in the place that must end the list. */
+	if (command->flags[FLAGS_MAX].name != NULL) {
+		print_error("the command %s has more than %d options; raise FLAGS_MAX", command->words, FLAGS_MAX);
+		abort();
+	}
+	return command;
 }
 
 size_t flag_index(const struct flag *flags, const char *name)
