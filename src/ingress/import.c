@@ -9,7 +9,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 
 #define OLD_AUTHORITY "/" CADDY_STORAGE "/pki/authorities/local/root"
 
@@ -90,15 +89,15 @@ static int unpack_volume(struct ingress_node *node, const char *directory)
 	return code == 0 ? 1 : code;
 }
 
-int import_volume(struct ingress_node *node, struct slice settings, const char *directory)
+int import_volume(struct ingress_node *node, struct slice settings)
 {
-	char *copy = mem_format("%s/volume", directory);
-	int code = mkdir(copy, 0700) == 0
+	char *copy = mem_format("%s/ingress.XXXXXX", getenv("TMPDIR") != NULL ? getenv("TMPDIR") : "/tmp");
+	int code = mkdtemp(copy) != NULL
 	                   ? unpack_volume(node, copy)
 	                   : error_set(node->error, ERR_IO, "cannot create %s: %s", copy, strerror(errno));
 	if (code == 1)
 		code = store_all(node, settings, copy);
-	file_remove_tree(copy); /* now, because the user may interrupt the rollout that follows */
+	file_remove_tree(copy);
 	mem_free(copy);
 	return code;
 }

@@ -188,7 +188,7 @@ int upload_read(const char *const *paths, int count, struct buffer *out, struct 
 int upload_store(struct ingress_node *node, struct slice pair, FILE *stored);
 /* issue.c: stores the certificate of a host from Caddy's storage in `directory`. ERR_NOT_FOUND: there is none. */
 int store_issued(struct ingress_node *node, struct slice settings, const char *directory, const char *host);
-/* import.c: takes over the volume of an ingress of release 0.4, if there is one. `directory` is for temporary files. */
-int import_volume(struct ingress_node *node, struct slice settings, const char *directory);
+/* import.c: takes over the volume of an ingress of release 0.4, if there is one. */
+int import_volume(struct ingress_node *node, struct slice settings);
 
 #endif

@@ -225,6 +225,7 @@ enum {
 	/* Release 0.12 */
 	FEATURE_COMPOSE_MODE = 13, /* A project's COMPOSE_MODE_KEY does not keep its namespace from being deleted. */
 	FEATURE_LEFT_VOLUMES = 13, /* The leader decides whether a registration may leave a volume behind. */
+	FEATURE_OWN_JOBS = 13,     /* The nodes write the definitions of backups, the ingress and notices. */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

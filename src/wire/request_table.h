@@ -46,7 +46,8 @@
 	  project.remove, project.recreate, project.volumes, project.awaited, abandon_volumes, \
 	  project.volume_check.abandoned, project.volume_check.renewed, project.volume_check.dropped) \
 	  PLAIN(files.path, attachments.path, commit, project.expected, project.revert_to)), \
-	  .form = ANSWER_REGISTERED, .audit = {"register", NULL, "run_jobs", "job run"}, \
+	  .intercept = request_define_own_jobs, .form = ANSWER_REGISTERED, \
+	  .audit = {"register", NULL, "run_jobs", "job run"}, \
 	  .scope = scope_check_declaration, .person = person_check_register) \
 	X(START, WRITE, LEADER, WRITE, NAMESPACE, FOR_CLIENTS | FOR_PIPELINE | FOR_LINK, start_blocks, request_start, \
 	  (NAME(process) TEXT(key, queue) PLAIN(words, labels, signal, signal_key, rerun)), .starts_work = true, \

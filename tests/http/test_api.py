@@ -728,6 +728,10 @@ class Api(NodeTest):
         options = ["--repository", str(self.root / "repository"), "--password-secret", "password", "--no-prune"]
         self.assertEqual(node.ctl("backup", "configure", "--later", *options).returncode, 0)
         for route in ("/v1/backups", "/v1/backups/verify"):
+            node.ok("PUT", "/v1/settings/paused", {"value": "true"})
+            self.assertEqual(node.request("POST", route).status, 409)
+            self.assertIn("the cluster is paused, so it cannot start", str(node.ctl("backup", "run").stderr))
+            node.ok("PUT", "/v1/settings/paused", {"value": "false"})
             job = f"/v1/jobs/{node.post(route)['job']}"
             self.assertEqual(node.get(f"{job}?wait=55s")["state"], "completed")
         [backup] = node.get("/v1/backups")["items"]

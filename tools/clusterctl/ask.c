@@ -3,13 +3,17 @@
 
 #include "jobs/job_query.h"
 
+#include "base/memory.h"
 #include "os/clock.h"
+#include "queries/own_jobs.h"
 #include "records/version.h"
 #include "wire/request_needs.h"
 #include "workflows/registration.h"
 
 #include <inttypes.h>
 #include <unistd.h>
+
+#define CANCEL_TRANSFER_MS 3000
 
 int check_needs(struct context *context, const Clusterd__Wire__Request *request)
 {
@@ -25,9 +29,18 @@ int check_needs(struct context *context, const Clusterd__Wire__Request *request)
 	return 0;
 }
 
+/* A node of release 0.11 takes only definitions, and backups must be configurable before an upgrade and during it. */
+static int define_for_older_nodes(struct context *context, Clusterd__Wire__Request *request)
+{
+	int has = cluster_has_feature(context, FEATURE_OWN_JOBS);
+	return has == 0 ? own_jobs_define(request, &context->arena, &context->error) : has < 0 ? has : 0;
+}
+
 int try_ask(struct context *context, Clusterd__Wire__Request *request, struct reply *ret_reply)
 {
-	int code = check_needs(context, request);
+	int code = own_jobs_are_requested(request) ? define_for_older_nodes(context, request) : 0;
+	if (code == 0)
+		code = check_needs(context, request);
 	return code != 0 ? code : client_ask(context->client, request, SLICE(""), ret_reply, &context->error);
 }
 

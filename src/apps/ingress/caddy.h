@@ -1,4 +1,4 @@
-/* The jobs of the ingress, and the configurations of the two kinds of Caddy that their tasks run. */
+/* The names of the jobs of the ingress, and the configurations of the two kinds of Caddy that their tasks run. */
 #ifndef CLUSTERD_APPS_INGRESS_CADDY_H
 #define CLUSTERD_APPS_INGRESS_CADDY_H
 
@@ -22,17 +22,6 @@
 #define CADDY_CHOICES 3
 #define CADDY_BODY_SIZE "Clusterd-Body-Size" /* A lookup has the Content-Length of its request in this header. */
 
-/* jobs.c */
-struct ingress_jobs {
-	const char *clusterctl; /* the path to use on a node that has none in its PATH */
-	const char *nodes;      /* a JSON array of names; empty for all nodes */
-	const char *front;      /* the JSON object for caddy_write_front, which also has `program` */
-	const char *check_job;  /* the name of the job that reports problems */
-	bool has_issuer;
-};
-void ingress_write_jobs(const struct ingress_jobs *jobs, struct buffer *out);
-
-/* caddy.c */
 /* `options` has http_port, https_port, trusted_proxies and response_timeout_ms. */
 void caddy_write_front(struct slice options, const char *certificates_url, struct buffer *out);
 /* Orders one certificate. `settings` has directory, email and acme_root. */

@@ -28,7 +28,7 @@ bool notice_write(const struct problem_rows *stored, struct notice_reminders rem
                   struct problem_rows *changes);
 /* Whether the row is the lasting problem notices_failing. */
 bool notice_row_is_failure(const struct problem_row *row);
-/* Whether this is a definition of the built-in webhook (apps/notices.h), which decides where notices go. */
+/* Whether this is a definition of the built-in webhook (queries/own_jobs.h), which decides where notices go. */
 bool notice_owns_name(struct slice name);
 
 #endif

@@ -84,6 +84,8 @@ bool request_catalog_topic(const struct request *request);
 
 /* requests_projects.c */
 bool request_seal_project(const struct request *request);
+/* requests_change.c: replaces the options of queries/own_jobs.h by definitions. */
+bool request_define_own_jobs(const struct request *request);
 /* requests_change.c: checks the files of a Register message, and proposes `command` with them. */
 void request_register_as(const struct request *request, Log__Entry command);
 /* requests_secrets.c. The first encrypts a value from a client. The second, on the leader, checks that envelope and

@@ -1,20 +1,18 @@
-/* `clusterctl backup configure`, which writes the jobs of workflow/jobs/backup_jobs.h. */
+/* `clusterctl backup configure`, which checks the options and sends them. The node writes the jobs (queries/own_jobs.h). */
 #include "support.h"
 #include "password.h"
 #include "workflows/registration.h"
 #include "dropped_options.h"
 
+#include "aliases.h"
 #include "ask.h"
 #include "base/duration.h"
+#include "base/json_writer.h"
 #include "queries/backups.h"
 #include "queries/cluster.h"
 
-#define KEEP_OPTIONS 5
 #define COUNT_MAX 10000
 #define PARTS_MAX 256 /* restic's limit */
-
-const char *const backup_keep_options[KEEP_OPTIONS + 1] = {"--keep-last", "--keep-hourly", "--keep-daily",
-                                                           "--keep-weekly", "--keep-monthly"};
 
 static bool is_assignment(const char *text)
 {
@@ -65,107 +63,48 @@ static const char *find_fault(struct backup *backup)
 	if (repository != NULL && repository[0] != '/' &&
 	    (strchr(repository, ':') == NULL || strstr(repository, "local:") == repository))
 		return "--repository takes an absolute path on a node, or a location such as s3:https://HOST/BUCKET";
-	if (duration_parse(slice_of(flag_or(arguments, "--time-limit", "12h")), &limit) != 0 || limit <= 0)
+	if (duration_parse(slice_of(flag_or(arguments, "--time-limit", BACKUP_DEFAULT_LIMIT)), &limit) != 0 ||
+	    limit <= 0)
 		return "--time-limit takes a duration such as 12h";
 	if (duration_parse(slice_of(flag_or(arguments, "--verify-every", "1d")), &limit) != 0 || limit <= 0)
 		return "--verify-every takes a duration such as 7d";
 	return NULL;
 }
 
-static void write_entry(struct buffer *out, struct slice name, const char *value)
-{
-	buffer_append_string(out, out->data[out->size - 1] == '{' ? "" : ", ");
-	json_quote(out, name);
-	buffer_append_string(out, ": ");
-	json_quote(out, slice_of(value));
-}
-
-/* Completes an object with the repeated `option`, and with one more variable unless its `value` is NULL. */
-static void write_variables(struct buffer *out, const struct arguments *arguments, const char *option,
-                            struct slice name, const char *value)
-{
-	if (value != NULL)
-		write_entry(out, name, value);
-	FLAG_EACH (given, arguments, option)
-		write_entry(out, (struct slice){given->value, strcspn(given->value, "=")},
-		            strchr(given->value, '=') + 1);
-	buffer_append_string(out, "}\n");
-}
-
-static void write_text(struct buffer *out, const char *before, const char *text, const char *behind)
-{
-	buffer_append_string(out, before);
-	json_quote(out, slice_of(text));
-	buffer_append_string(out, behind);
-}
-
-/* `node` is the default for --node. The task needs the node's socket, so it must be trusted. */
-static void begin_job(struct backup *backup, struct buffer *out, const char *name, const char *node)
+/* `node` is the default for --node, and may be NULL. */
+static struct slice options_of(struct backup *backup, const char *node)
 {
 	const struct arguments *arguments = arguments_of(backup);
-	buffer_format(out, "job %s {\n  sandbox = false\n  trusted = true\n  retries = 0\n  env = {", name);
-	write_entry(out, SLICE(BACKUP_LIMIT_VARIABLE), flag_or(arguments, "--time-limit", "12h"));
-	if (flag_given(arguments, "--verify-every"))
-		write_entry(out, SLICE(BACKUP_EVERY_VARIABLE), flag_value(arguments, "--verify-every"));
-	if (flag_given(arguments, "--verify-parts"))
-		write_entry(out, SLICE(BACKUP_PARTS_VARIABLE), flag_value(arguments, "--verify-parts"));
-	write_variables(out, arguments, "--env", SLICE("RESTIC_REPOSITORY"), flag_value(arguments, "--repository"));
-	buffer_append_string(out, "  secrets = {");
-	write_variables(out, arguments, "--secret", SLICE(BACKUP_PASSWORD_VARIABLE),
-	                flag_value(arguments, "--password-secret"));
-	write_text(out, "  timeout = ", flag_or(arguments, "--time-limit", "12h"), "\n");
-	const char *before = "  nodes = [";
-	FLAG_EACH (given, arguments, "--node") {
-		write_text(out, before, given->value, "");
-		before = ", ";
-	}
+	struct buffer text = BUFFER_EMPTY;
+	struct json_writer json = {.out = &text};
 	if (node != NULL)
-		write_text(out, before, node, "");
-	buffer_append_string(out, node != NULL || flag_given(arguments, "--node") ? "]\n" : "");
-}
-
-static void write_tool(struct backup *backup, struct buffer *out, const char *name, const char *node)
-{
-	begin_job(backup, out, name, node);
-	buffer_append_string(out, "  parameters = {request: Text}\n"
-	                          "  exec = [\"clusterctl\", \"backup\", \"task\", request]\n}\n");
-}
-
-static void write_schedule(struct backup *backup, struct buffer *out, const char *node)
-{
-	const struct arguments *arguments = arguments_of(backup);
-	const char *words[KEEP_OPTIONS + 2] = {"take"};
-	size_t count = 1;
-	for (size_t i = 0; i < KEEP_OPTIONS; i++) {
-		const char *number = flag_value(arguments, backup_keep_options[i]);
-		if (number != NULL)
-			words[count++] = backup_format(backup, "%s=%ld", backup_keep_options[i],
-			                               strtol(number, NULL, 10));
+		arguments = with_option(context_of(backup), arguments, "--node", node);
+	json_begin_object(&json, NULL);
+	for (const struct flag *flag = arguments->command->flags; flag->name != NULL; flag++) {
+		const char *name = flag->name + strlen("--");
+		if (is_among(name, "env,secret,node")) {
+			json_begin_array(&json, name);
+			FLAG_EACH (given, arguments, flag->name)
+				json_write_string(&json, NULL, given->value);
+			json_end_array(&json);
+		} else if (flag_given(arguments, flag->name) && !is_among(name, "later,force")) {
+			json_write_string(&json, name, flag_value(arguments, flag->name));
+		}
 	}
-	begin_job(backup, out, BACKUP_JOB, node);
-	write_text(out, "  type = periodic\n  on_lost = restart\n  schedule = ",
-	           flag_or(arguments, "--schedule", "0 3 * * *"), "\n");
-	write_text(out, "  timezone = ", flag_or(arguments, "--timezone", "UTC"), "\n");
-	write_text(out, "  exec = [\"clusterctl\", \"backup\", \"task\", ",
-	           count > 1 || flag_given(arguments, "--no-prune") ? backup_request_of(backup, words)
-	                                                            : BACKUP_DEFAULT_REQUEST,
-	           "]\n}\n");
+	json_end_object(&json);
+	struct slice options = slice_of(arena_string(&backup->arena, buffer_slice(&text)));
+	buffer_finish(&text);
+	return options;
 }
 
-static int submit(struct backup *backup, const struct buffer *text, enum registration_mode mode)
+/* `ret_setup` may be NULL, and gets the version of BACKUP_SETUP_JOB. */
+static int submit(struct backup *backup, const char *name, struct slice options, enum registration_mode mode,
+                  uint32_t *ret_setup)
 {
 	struct buffer json = BUFFER_EMPTY;
-	int code = register_text(context_of(backup), "backup.flow", buffer_slice(text), mode, &json);
-	buffer_finish(&json);
-	return code == 0 ? EXIT_DONE : report(context_of(backup));
-}
-
-static int register_setup(struct backup *backup, const struct buffer *text, uint32_t *ret_version)
-{
-	struct buffer json = BUFFER_EMPTY;
-	int code = register_text(context_of(backup), "backup.flow", buffer_slice(text), REGISTRATION_ONLY, &json);
-	if (code == 0)
-		*ret_version = registered_version(buffer_slice(&json), BACKUP_SETUP_JOB);
+	int code = register_own_jobs(context_of(backup), name, options, mode, &json);
+	if (code == 0 && ret_setup != NULL)
+		*ret_setup = registered_version(buffer_slice(&json), BACKUP_SETUP_JOB);
 	buffer_finish(&json);
 	return code == 0 ? EXIT_DONE : report(context_of(backup));
 }
@@ -213,25 +152,19 @@ static int create_keys(struct backup *backup)
 	return code;
 }
 
-static int switch_jobs(struct backup *backup, const struct buffer *tool, const struct buffer *schedule)
+static int switch_jobs(struct backup *backup, struct slice options)
 {
-	struct context *context = context_of(backup);
 	int code = create_keys(backup);
-	parts_append(context, PART_BACKUP_TOOL, PART_NOW, "backup.flow", buffer_slice(tool));
-	return code == EXIT_DONE ? submit(backup, schedule, REGISTRATION_RUN) : code;
+	parts_append(context_of(backup), PART_BACKUP_TOOL, PART_NOW, OWN_BACKUP_TOOL, options);
+	return code == EXIT_DONE ? submit(backup, OWN_BACKUP, options, REGISTRATION_RUN, NULL) : code;
 }
 
 /* Runs BACKUP_SETUP_JOB with the options. */
-static int run_setup(struct backup *backup, const char *node, const char *const *action)
+static int run_setup(struct backup *backup, struct slice options, const char *const *action)
 {
-	struct buffer setup = BUFFER_EMPTY;
 	uint32_t version = 0;
-	write_tool(backup, &setup, BACKUP_SETUP_JOB, node);
-	int code = register_setup(backup, &setup, &version);
-	if (code == EXIT_DONE)
-		code = backup_dispatch(backup, BACKUP_SETUP_JOB, version, action);
-	buffer_finish(&setup);
-	return code;
+	int code = submit(backup, OWN_BACKUP_SETUP, options, REGISTRATION_ONLY, &version);
+	return code == EXIT_DONE ? backup_dispatch(backup, BACKUP_SETUP_JOB, version, action) : code;
 }
 
 static const struct arguments *no_options(struct context *context)
@@ -254,26 +187,19 @@ static int read_repository_in_force(struct backup *backup, const char **ret_name
 /* The configuration in force is only replaced once the new one has opened its repository. */
 static int install_jobs(struct backup *backup, const char *node)
 {
-	struct buffer tool = BUFFER_EMPTY;
-	struct buffer schedule = BUFFER_EMPTY;
-	write_tool(backup, &tool, BACKUP_TOOL_JOB, node);
-	write_schedule(backup, &schedule, node);
-	int code = submit(backup, &schedule, REGISTRATION_CHECK);
+	struct slice options = options_of(backup, node);
+	int code = submit(backup, OWN_BACKUP, options, REGISTRATION_CHECK, NULL);
 	const char *repository = "";
 	if (code == EXIT_DONE)
 		code = read_repository_in_force(backup, &repository);
 	bool is_same = strcmp(repository, flag_or(arguments_of(backup), "--repository", "")) == 0;
 	const char *const *action = is_same && !flag_given(arguments_of(backup), "--force") ? WORDS("open", "known")
 	                                                                                    : WORDS("open");
-	if (code == EXIT_DONE && (code = run_setup(backup, node, action)) != EXIT_DONE)
+	if (code == EXIT_DONE && (code = run_setup(backup, options, action)) != EXIT_DONE)
 		fprintf(stderr, "The configuration is unchanged.\n");
 	if (code == EXIT_DONE && !is_same && repository[0] != '\0')
 		code = backup_put(backup, BACKUP_KEY_EARLIER_REPOSITORY, "1");
-	if (code == EXIT_DONE)
-		code = switch_jobs(backup, &tool, &schedule);
-	buffer_finish(&schedule);
-	buffer_finish(&tool);
-	return code;
+	return code == EXIT_DONE ? switch_jobs(backup, options) : code;
 }
 
 static int describe(struct backup *backup, const char *node)
@@ -286,7 +212,7 @@ static int describe(struct backup *backup, const char *node)
 	fprintf(stderr,
 	        "Backups run at \"%s\" on %s. Keep the repository's password and the cluster secret outside the "
 	        "cluster: a restore needs both.\n",
-	        flag_or(arguments, "--schedule", "0 3 * * *"), node != NULL ? node : "any node");
+	        flag_or(arguments, "--schedule", BACKUP_DEFAULT_SCHEDULE), node != NULL ? node : "any node");
 	int code = backup_list_volumes(backup, &volumes, &count);
 	for (size_t i = 0; i < count; i++) {
 		if (volumes[i].plan.doubt != NULL)
@@ -320,8 +246,6 @@ static int configure(struct backup *backup)
 	if (fault != NULL)
 		return FAIL_WITH(EXIT_USAGE, "%s", fault);
 	int code = check_names(backup);
-	if (code == EXIT_DONE)
-		code = backup_refuse_paused_cluster(backup, BACKUP_SETUP_JOB);
 	if (code == EXIT_DONE && !flag_given(arguments, "--node") && flag_or(arguments, "--repository", "")[0] == '/')
 		code = backup_status(backup, "node", &node);
 	if (code != EXIT_DONE)
@@ -343,7 +267,7 @@ static int try_password(struct backup *backup)
 {
 	int code = check_names(backup);
 	parts_begin(context_of(backup));
-	return code == EXIT_DONE ? run_setup(backup, NULL, WORDS("try-password")) : code;
+	return code == EXIT_DONE ? run_setup(backup, options_of(backup, NULL), WORDS("try-password")) : code;
 }
 
 int backup_try_password(struct context *context, const char *secret)

@@ -4,26 +4,13 @@
 #include "ask.h"
 #include "parts.h"
 #include "base/json_writer.h"
-#include "queries/cluster.h"
 #include "queries/backups.h"
 #include "queries/workflows.h"
 #include "jobs/job_query.h"
 
 #define PIECE_SIZE 65536
 
-/* The job would wait, and then act when nobody expects it any more. */
-int backup_refuse_paused_cluster(struct backup *backup, const char *job)
-{
-	const char *paused;
-	int code = backup_query(backup, CLUSTER_IS_PAUSED, NULL, &paused);
-	if (code != EXIT_DONE || paused[0] == '\0')
-		return code;
-	return backup_fail(
-		"the cluster is paused, so it cannot start the job %s; run `clusterctl setting set paused false`%s",
-		job, strcmp(job, BACKUP_TOOL_JOB) == 0 ? ", or pass --repository and --password-file" : "");
-}
-
-const char *backup_request_of(struct backup *backup, const char *const *words)
+static const char *request_of(struct backup *backup, const char *const *words)
 {
 	struct buffer text = BUFFER_EMPTY;
 	struct json_writer json = {.out = &text};
@@ -98,7 +85,7 @@ static int follow(struct backup *backup, const char *name, const char *id, bool 
 
 int backup_dispatch(struct backup *backup, const char *job, uint32_t version, const char *const *request)
 {
-	const char *words[] = {request != NULL ? backup_request_of(backup, request) : NULL};
+	const char *words[] = {request != NULL ? request_of(backup, request) : NULL};
 	bool attended = request != NULL && strcmp(request[0], "restore") == 0;
 	bool restores_files = request != NULL && strcmp(request[0], BACKUP_RESTORE_FILES) == 0;
 	const char *prefix = attended ? BACKUP_ATTENDED : restores_files ? BACKUP_ADMIN_KEY : NULL;
@@ -109,8 +96,6 @@ int backup_dispatch(struct backup *backup, const char *job, uint32_t version, co
 	int code = backup_query(backup, DEFINITION_EXISTS, job, &found);
 	if (code == EXIT_DONE && found[0] == '\0')
 		return backup_fail("no repository is configured; see `clusterctl backup configure --help`");
-	if (code == EXIT_DONE)
-		code = backup_refuse_paused_cluster(backup, job);
 	if (code == EXIT_DONE &&
 	    parts_send(context_of(backup),
 	               REQUEST(dispatch_job, DispatchJob, .name = unconst(job), .version = version,

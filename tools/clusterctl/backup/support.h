@@ -5,6 +5,7 @@
 
 #include "command.h"
 #include "backup/backup.h"
+#include "queries/own_jobs.h"
 
 /* ---- support.c ---- */
 
@@ -23,9 +24,6 @@ int backup_use_repository(struct backup *backup);
 
 /* ---- configure.c and kept_options.c ---- */
 
-#define BACKUP_DEFAULT_REQUEST \
-	"[\"take\",\"--keep-last=3\",\"--keep-daily=7\",\"--keep-weekly=4\",\"--keep-monthly=6\"]"
-extern const char *const backup_keep_options[]; /* it ends with NULL */
 /* The result has the options of `backup configure` that were typed, and those in force that were not. */
 int backup_keep_options_in_force(struct context *context, const struct arguments *typed,
                                  const struct arguments **ret_merged);
@@ -55,7 +53,5 @@ int backup_restore_path(struct backup *backup, const struct backup_snapshot *cop
  * Version 0 is the one in use. */
 int backup_dispatch(struct backup *backup, const char *job, uint32_t version, const char *const *request);
 int backup_run_tool(struct backup *backup, const char *const *request); /* the same for BACKUP_TOOL_JOB */
-int backup_refuse_paused_cluster(struct backup *backup, const char *job);
-const char *backup_request_of(struct backup *backup, const char *const *words); /* a JSON array */
 
 #endif

@@ -1,4 +1,4 @@
-/* `clusterctl ingress enable` and `disable`, which store the settings, and run and stop the jobs of apps/ingress/jobs.c. */
+/* `clusterctl ingress enable` and `disable`, which store the settings, and run and stop the jobs of queries/own_jobs.h. */
 #include "support.h"
 #include "dropped_options.h"
 
@@ -11,8 +11,8 @@
 #include "coordinator/problems/rules.h"
 #include "workflow/steps/secret_use.h"
 #include "queries/ingress.h"
-#include "os/file.h"
 #include "queries/jobs.h"
+#include "queries/own_jobs.h"
 #include "workflows/registration.h"
 
 #include <arpa/inet.h>
@@ -41,7 +41,6 @@ struct enabling {
 	struct buffer nodes; /* a JSON array */
 	struct buffer settings;
 	struct ingress_table table; /* as it was before */
-	char *temporary;            /* a directory */
 };
 
 /* --- options --- */
@@ -213,7 +212,7 @@ static int store_secrets(struct enabling *enabling)
 	struct slice settings = buffer_slice(&enabling->settings);
 	struct buffer account = BUFFER_EMPTY;
 	struct buffer value = BUFFER_EMPTY;
-	int code = table_secret(table, SETTINGS, "") == NULL ? import_volume(node, settings, enabling->temporary) : 0;
+	int code = table_secret(table, SETTINGS, "") == NULL ? import_volume(node, settings) : 0;
 	if (code == 0)
 		code = table_query(node, table);
 	if (code == 0 && table_value(table, AUTHORITY, "").size == 0 && keys_sign(SLICE(""), NULL, &value))
@@ -246,38 +245,29 @@ static int stop_job(struct context *context, const char *name, const char *type)
 	return code;
 }
 
-/* register_text reads the files of a job from a directory. */
 static int register_jobs(struct enabling *enabling)
 {
-	struct context *context = enabling->context;
-	struct buffer front = BUFFER_EMPTY;
-	struct buffer text = BUFFER_EMPTY;
+	struct buffer options = BUFFER_EMPTY;
 	struct buffer answer = BUFFER_EMPTY;
-	struct json_writer json = {.out = &front};
+	struct json_writer json = {.out = &options};
 	char own_path[PATH_MAX];
 	json_begin_object(&json, NULL);
+	json_write_raw(&json, "nodes", buffer_slice(&enabling->nodes));
+	json_write_string(&json, "clusterctl", realpath("/proc/self/exe", own_path) != NULL ? own_path : "clusterctl");
+	json_write_bool(&json, "acme", enabling->email != NULL);
+	json_begin_object(&json, "front");
 	json_write_string(&json, "program", enabling->program);
 	json_write_uint(&json, "http_port", enabling->http_port);
 	json_write_uint(&json, "https_port", enabling->https_port);
 	json_write_int(&json, "response_timeout_ms", enabling->response_timeout_ms);
 	write_given(&json, "trusted_proxies", enabling->arguments, "--trusted-proxy");
 	json_end_object(&json);
-	ingress_write_jobs(
-		&(struct ingress_jobs){realpath("/proc/self/exe", own_path) != NULL ? own_path : "clusterctl",
-	                               buffer_string(&enabling->nodes), buffer_string(&front), CERTIFICATES_JOB,
-	                               enabling->email != NULL},
-		&text);
-	char *path = mem_format("%s/ingress.flow", enabling->temporary);
-	int code = ingress_write_file(enabling->temporary, "/" INGRESS_TEMPLATE, SLICE(INGRESS_TEMPLATE_TEXT),
-	                              &context->error);
-	if (code == 0)
-		code = register_text(context, path, buffer_slice(&text), REGISTRATION_RUN, &answer);
+	json_end_object(&json);
+	int code = register_own_jobs(enabling->context, OWN_INGRESS, buffer_slice(&options), REGISTRATION_RUN, &answer);
 	if (code == 0)
 		print_warnings(buffer_slice(&answer));
-	mem_free(path);
 	buffer_finish(&answer);
-	buffer_finish(&text);
-	buffer_finish(&front);
+	buffer_finish(&options);
 	return code;
 }
 
@@ -356,15 +346,8 @@ int run_ingress_enable(struct context *context, const struct arguments *argument
 	int code = root == NULL || read_acme_root(root, &enabling.acme_root, &context->error) == 0
 	                   ? need_ingress_node(context, &enabling.node)
 	                   : report(context);
-	enabling.temporary = mem_format("%s/ingress.XXXXXX", getenv("TMPDIR") != NULL ? getenv("TMPDIR") : "/tmp");
-	if (code == EXIT_DONE && mkdtemp(enabling.temporary) == NULL) {
-		error_set(&context->error, ERR_IO, "cannot create %s: %s", enabling.temporary, strerror(errno));
-		code = report(context);
-	} else if (code == EXIT_DONE) {
+	if (code == EXIT_DONE)
 		code = enable(&enabling);
-		file_remove_tree(enabling.temporary);
-	}
-	mem_free(enabling.temporary);
 	ingress_table_finish(&enabling.table);
 	buffer_finish(&enabling.settings);
 	buffer_finish(&enabling.nodes);

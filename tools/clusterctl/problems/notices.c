@@ -1,11 +1,13 @@
-/* The commands `notices` and `heartbeat`. They only register the definitions of apps/notices.h and change the setting
+/* The commands `notices` and `heartbeat`. They only send the options of queries/own_jobs.h and change the setting
  * notice_workflow; the leader does the rest (coordinator/problems/notice.h). */
 #include "ask.h"
 #include "jobs/job_query.h"
+#include "workflows/registration.h"
 
-#include "apps/notices.h"
+#include "base/json_writer.h"
 #include "coordinator/problems/notice.h"
 #include "wire/start.h"
+#include "queries/own_jobs.h"
 #include "queries/problems.h"
 #include "queries/cluster.h"
 
@@ -29,14 +31,24 @@ static int need_secret(struct context *context, const char *name)
 		"--url-secret must name a secret that exists; store the URL first with: clusterctl secret put NAME");
 }
 
-static int register_sender(struct context *context, struct buffer *take_text, enum registration_mode mode)
+/* The value of `option` may be NULL, for its default. */
+static int register_sender(struct context *context, const char *name, const char *secret, const char *option,
+                           const char *value, enum registration_mode mode)
 {
-	struct buffer json = BUFFER_EMPTY;
-	int code = register_text(context, "notices.flow", buffer_slice(take_text), mode, &json);
-	if (code == 0)
-		print_warnings(buffer_slice(&json));
-	buffer_finish(&json);
-	buffer_finish(take_text);
+	struct buffer options = BUFFER_EMPTY;
+	struct buffer answer = BUFFER_EMPTY;
+	struct json_writer json = {.out = &options};
+	int code = need_secret(context, secret);
+	if (code != EXIT_DONE)
+		return code;
+	json_begin_object(&json, NULL);
+	json_write_string(&json, "url-secret", secret);
+	json_write_string(&json, option, value);
+	json_end_object(&json);
+	if ((code = register_own_jobs(context, name, buffer_slice(&options), mode, &answer)) == 0)
+		print_warnings(buffer_slice(&answer));
+	buffer_finish(&answer);
+	buffer_finish(&options);
 	return code == 0 ? EXIT_DONE : report(context);
 }
 
@@ -95,11 +107,8 @@ int run_notices_enable(struct context *context, const struct arguments *argument
 	if (workflow != NULL && !check_text(workflow, "--workflow"))
 		return EXIT_USAGE;
 	int code = need_client(context);
-	if (code == EXIT_DONE && secret != NULL && (code = need_secret(context, secret)) == EXIT_DONE) {
-		struct buffer text = BUFFER_EMPTY;
-		notices_write_webhook(secret, format != NULL && strcmp(format, "text") == 0, &text);
-		code = register_sender(context, &text, REGISTRATION_ONLY);
-	}
+	if (code == EXIT_DONE && secret != NULL)
+		code = register_sender(context, OWN_WEBHOOK, secret, "format", format, REGISTRATION_ONLY);
 	return code == EXIT_DONE ? set_receiver(context, secret != NULL ? WEBHOOK_WORKFLOW : workflow) : code;
 }
 
@@ -182,16 +191,12 @@ int run_heartbeat_enable(struct context *context, const struct arguments *argume
 {
 	const char *secret = flag_value(arguments, "--url-secret");
 	const char *schedule = flag_value(arguments, "--schedule");
-	struct buffer text = BUFFER_EMPTY;
 	if (secret == NULL)
 		return FAIL_WITH(EXIT_USAGE, "give --url-secret SECRET");
 	int code = need_client(context);
-	if (code == EXIT_DONE)
-		code = need_secret(context, secret);
-	if (code != EXIT_DONE)
-		return code;
-	notices_write_heartbeat(HEARTBEAT_JOB, secret, schedule != NULL ? schedule : "* * * * *", &text);
-	return register_sender(context, &text, REGISTRATION_RUN);
+	return code != EXIT_DONE
+	               ? code
+	               : register_sender(context, OWN_HEARTBEAT, secret, "schedule", schedule, REGISTRATION_RUN);
 }
 
 int run_heartbeat_disable(struct context *context, const struct arguments *arguments)

@@ -7,6 +7,7 @@
 
 #include "base/memory.h"
 #include "base/name_map.h"
+#include "queries/own_jobs.h"
 #include "queries/workflows.h"
 #include "wire/content.h"
 #include "workflow/attachments/local_attachments.h"
@@ -392,13 +393,14 @@ static int send_parcel(struct context *context, struct parcel *parcel, struct bu
 		client_set_timeout(context->client, REGISTRY_TIMEOUT_MS);
 	Clusterd__Wire__Request *request = parcel->message.project != NULL ? REQUEST_WITH(apply_project, &parcel->message)
 	                                                                   : REQUEST_WITH(register_, &parcel->message);
+	bool is_own = own_jobs_are_requested(request);
 	int code = parcel->message.run_jobs ? parts_send(context, request, &reply) : try_ask(context, request, &reply);
 	const char *text = client_whole_text(context->client, &context->error);
 	if (code == ERR_CONFLICT && strchr(text, '\n') != NULL)
 		return refuse_conflicts(text, &context->error);
 	if (code != 0 && strchr(text, '\n') != NULL)
 		return refuse_sources(text, code, &context->error);
-	if (code == ERR_NOT_FOUND && parcel->message.run_jobs && !has_token(parcel, "job", 1))
+	if (code == ERR_NOT_FOUND && parcel->message.run_jobs && !is_own && !has_token(parcel, "job", 1))
 		context->error.reason = REASON_NO_JOB;
 	if (code != 0)
 		return code;
@@ -546,6 +548,17 @@ int register_text(struct context *context, const char *path, struct slice text, 
                   struct buffer *ret_json)
 {
 	return register_source(context, path, text, NULL, mode, ret_json);
+}
+
+int register_own_jobs(struct context *context, const char *name, struct slice options, enum registration_mode mode,
+                      struct buffer *ret_json)
+{
+	struct parcel parcel;
+	parcel_init(&parcel, context, 1, mode);
+	add_text(&parcel, name, options);
+	int code = send_parcel(context, &parcel, ret_json);
+	arena_finish(&parcel.arena);
+	return code;
 }
 
 int register_project(struct context *context, const char *path, struct slice text, struct project_files files,

@@ -20,6 +20,9 @@ struct project_files {
 /* As register_text, but the files stay out of the table `file`, and the role `read` cannot download them. */
 int register_project(struct context *context, const char *path, struct slice text, struct project_files files,
                      enum registration_mode mode, struct buffer *ret_json);
+/* As register_text, with a name and the options of queries/own_jobs.h. */
+int register_own_jobs(struct context *context, const char *name, struct slice options, enum registration_mode mode,
+                      struct buffer *ret_json);
 /* Sends the files of `apply`. The attachments of each are relative to its own directory. */
 int register_applied(struct context *context, const char *const *paths, size_t count,
                      Clusterd__Wire__ProjectChange *change, struct buffer *ret_json);

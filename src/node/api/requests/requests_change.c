@@ -17,6 +17,7 @@
 #include "node/api/requests/requests_projects.h"
 #include "node/calls/calls.h"
 #include "lang/hidden_lines.h"
+#include "queries/own_jobs.h"
 #include "wire/content.h"
 #include "workflow/arguments/arguments.h"
 #include "workflow/code/declaration.h"
@@ -281,6 +282,22 @@ static bool postpone_declaration(const struct request *request, const Log__Entry
 		respond_names(request, buffer_slice(&text));
 	buffer_finish(&text);
 	return waits;
+}
+
+bool request_define_own_jobs(const struct request *request)
+{
+	Clusterd__Wire__Request message = *request->message;
+	struct arena arena = {0};
+	struct error error;
+	if (!own_jobs_are_requested(&message))
+		return false;
+	if (own_jobs_define(&message, &arena, &error) != 0)
+		request_refuse(request, error.code, "%s", error.text);
+	else
+		request_resume(&(struct request){request->node, request->connection, request->stream, &message,
+		                                 request->payload});
+	arena_finish(&arena);
+	return true;
 }
 
 void request_register(const struct request *request)

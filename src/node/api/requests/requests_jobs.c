@@ -9,6 +9,7 @@
 #include "coordinator/state/projects/projects.h"
 #include "node/jobs/jobs.h"
 #include "wire/actions.h"
+#include "workflow/jobs/backup_jobs.h"
 #include "workflow/registry/owners.h"
 #include "workflow/registry/trust.h"
 
@@ -58,6 +59,18 @@ static void propose_tasks(const struct request *request, Log__Entry *command, co
 	buffer_finish(&warnings);
 }
 
+/* The job would wait, and then act on the repository or on a volume when nobody expects it any more. */
+static int check_backup_job(const struct node *node, struct slice name, struct error *error)
+{
+	bool is_tool = slice_is(name, BACKUP_TOOL_JOB);
+	if (!machine_settings(node->machine)->paused ||
+	    !(is_tool || slice_is(name, BACKUP_JOB) || slice_is(name, BACKUP_SETUP_JOB)))
+		return 0;
+	return error_set(error, ERR_CONFLICT,
+	                 "the cluster is paused, so it cannot start the job %.*s; run `clusterctl setting set paused false`%s",
+	                 SLICE_ARGS(name), is_tool ? ", or pass --repository and --password-file" : "");
+}
+
 void request_dispatch_job(const struct request *request)
 {
 	const Clusterd__Wire__DispatchJob *body = request->message->dispatch_job;
@@ -69,7 +82,8 @@ void request_dispatch_job(const struct request *request)
 	} else if (job->kind != DEFINITION_JOB) {
 		request_refuse(request, ERR_NOT_FOUND, "%s is a %s; only a job can be dispatched", body->name,
 		               definition_kind_name(job->kind));
-	} else if (placing_check(request->node, job, &error) != 0) {
+	} else if (check_backup_job(request->node, job->name, &error) != 0 ||
+	           placing_check(request->node, job, &error) != 0) {
 		request_refuse(request, error.code, "%s", error.text);
 	} else if (request_args(request, job, body->key, body->words, body->n_words, &args, NULL)) {
 		Log__Entry command = ENTRY_DISPATCH_JOB();

@@ -1,9 +1,11 @@
-/* See notices.h. The URL is a credential. It reaches curl through a pipe and never through a command line, and curl's
+/* Writes the definitions that call a webhook and a heartbeat URL with curl.
+ *
+ * The URL is a credential. It reaches curl through a pipe and never through a command line, and curl's
  * own messages are not shown, because they quote parts of it, which masking would miss. */
-#include "apps/notices.h"
+#include "queries/own_jobs/writers.h"
 
-#include "apps/job_text.h"
-#include "base/json.h"
+#include "base/json_reader.h"
+#include "coordinator/problems/notice.h"
 
 /* Its arguments are more options for curl. It exits with 65 if the server refuses the request permanently. */
 #define REQUEST_FUNCTION                                                                                       \
@@ -36,13 +38,14 @@ static const char post_text[] = REQUEST_FUNCTION "printf %s \"$1\" >body && requ
 						 "-H 'Content-Type: text/plain; charset=utf-8' --data-binary @body";
 
 /* Slack reads <…> as a link or a mention, and a cause may quote any text. */
-void notices_write_webhook(const char *secret, bool as_text, struct buffer *out)
+void notices_write_webhook(struct slice options, struct buffer *out)
 {
+	bool as_text = json_is(json_get(options, "format"), "text");
 	buffer_append_string(out, "process ClusterdPostNotice(text: Text, began: Json, ended: Json) -> () {\n"
 	                          "  exec = [\"sh\", \"-c\", ");
 	json_quote(out, slice_of(as_text ? post_text : post_json));
-	buffer_format(out, "%s]\n  secrets = {URL: ", as_text ? ", \"sh\", text" : "");
-	json_quote(out, slice_of(secret));
+	buffer_format(out, "%s]\n  secrets = {URL: %.*s", as_text ? ", \"sh\", text" : "",
+	              SLICE_ARGS(json_get(options, "url-secret")));
 	buffer_format(out,
 	              "}\n  timeout = 30s\n"
 	              "  stdout = none\n"
@@ -57,13 +60,14 @@ void notices_write_webhook(const char *secret, bool as_text, struct buffer *out)
 	                        "\">\"), \"&gt;\")");
 }
 
-void notices_write_heartbeat(const char *name, const char *secret, const char *schedule, struct buffer *out)
+void notices_write_heartbeat(struct slice options, struct buffer *out)
 {
-	struct job_text *job = job_text_begin(name);
-	job_text_set(job, "type", "periodic");
-	job_text_set(job, "schedule", "%s", job_text_quote(job, schedule));
-	job_text_set_list(job, "exec", (const char *[]){"sh", "-c", REQUEST_FUNCTION "request"}, 3);
-	job_text_set(job, "secrets", "{URL: %s}", job_text_quote(job, secret));
-	job_text_set(job, "timeout", "30s");
-	job_text_end(job, out);
+	struct slice schedule = json_get(options, "schedule");
+	if (json_kind(schedule) != JSON_STRING)
+		schedule = SLICE("\"* * * * *\"");
+	buffer_format(out, "job " HEARTBEAT_JOB " {\n  type = periodic\n  schedule = %.*s\n  exec = [\"sh\", \"-c\", ",
+	              SLICE_ARGS(schedule));
+	json_quote(out, SLICE(REQUEST_FUNCTION "request"));
+	buffer_format(out, "]\n  secrets = {URL: %.*s}\n  timeout = 30s\n}\n",
+	              SLICE_ARGS(json_get(options, "url-secret")));
 }
