@@ -30,6 +30,7 @@ struct exchange *exchange_create(struct http *http, struct http_connection *conn
 
 static void exchange_free(struct exchange *exchange)
 {
+	operation_finish(exchange);
 	if (exchange->cleanup != NULL)
 		exchange->cleanup(exchange);
 	pool_claim_release(&exchange->claim);

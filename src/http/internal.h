@@ -3,7 +3,7 @@
  *   connection.c  accepts connections and enforces the limits on them, around libevent's evhttp
  *   router.c      finds the route and checks the parameters; auth.c checks the caller
  *   routes/       the route table and the handlers, with events.c, locks.c and workers.c
- *   native.c      sends requests to the node; rows.c sends those that are SQL queries
+ *   native.c      sends requests to the node; rows.c sends those that are SQL queries, and operations.c a series
  *   exchange.c    sends the response
  *
  * libevent's callbacks run outside the loop's iterations, and the node's callbacks must not call the node. Both
@@ -20,6 +20,7 @@
 #include "http/pools.h"
 #include "http/route.h"
 #include "net/turn.h"
+#include "queries/operation.h"
 
 #include <inttypes.h>
 #include <sys/queue.h>
@@ -98,6 +99,8 @@ struct exchange {
 	char namespace[NAMESPACE_MAX + 1];     /* that of its path, or else of its token; empty: none */
 	const char *part;        /* the part of the body that is being read, which reply_error names; NULL: none */
 	struct pool_claim claim; /* of exchange_claim */
+
+	struct operation_run *operation; /* This is NULL until operation_start. */
 	bool authenticated;
 	bool streaming;
 	bool queued;
@@ -239,6 +242,10 @@ void native_notify(struct native *native); /* sends it even if the client has go
 void native_finish(struct native *native);
 void handle_native(
 	struct exchange *exchange); /* the handler of a route that needs only native_bind and reply_payload */
+
+/* operations.c. The operation must be in the exchange's arena. `ended` runs unless an error has become the response. */
+void operation_start(struct exchange *exchange, struct client_operation *operation, exchange_step *ended);
+void operation_finish(struct exchange *exchange);
 
 /* envelopes.c */
 #define ENVELOPE(members) QUERY("envelope", AS_BOOL, "The body is an object with " members ", as the SDKs send it")

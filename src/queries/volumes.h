@@ -31,6 +31,8 @@
 	" v.node_id, iif(v.created, " VOLUME_STAMP_SQL ", '')" \
 	" FROM (SELECT 1) LEFT JOIN (" VOLUME_LISTING ") AS v ON v.job = ?1 AND v.name = ?2 AND v.task = CAST(?3 AS INTEGER)"
 
+#define VOLUME_EXISTS "SELECT 1 FROM volume WHERE job = ?1 AND name = ?2 AND task = CAST(?3 AS INTEGER)"
+
 /* The node of the shared volume ?1, or else the name of the node with the id ?2. */
 #define VOLUME_NODE_OR_DEFAULT \
 	"SELECT coalesce((SELECT node FROM volume WHERE job = 'all-jobs' AND name = ?1)," \

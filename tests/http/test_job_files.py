@@ -91,6 +91,10 @@ class JobFiles(FileTest):
         interrupted = subprocess.run(command, env={**os.environ, "PATH": str(self.root)}, timeout=60 * SLOWNESS,
                                      check=False)
         self.assertEqual((interrupted.returncode, os.listdir(self.root / "so-far")), (-signal.SIGTERM, []))
+        for _ in range(12):  # The node has fewer places for transfers, so a failed download must give its place up.
+            failed = subprocess.run(["sh", "-c", "trap '' XFSZ; ulimit -f 0; exec \"$@\"", "sh", *command],
+                                    capture_output=True, text=True, timeout=60 * SLOWNESS, check=False)
+            self.assertIn("cannot write the archive", failed.stderr)
         self.run_ok("job", "files", job, self.root / "so-far")
         self.assertEqual(self.tree(self.root / "so-far"), {"0/index": "0\n"})
         self.assertEqual(self.run_ok("job", "logs", job, "--task", "0"), "0\n")

@@ -69,6 +69,45 @@ int try_send(struct context *context, Clusterd__Wire__Request *request, struct s
 	return code;
 }
 
+static bool pass_response(struct context *context, struct client_operation *operation, size_t index,
+                          struct sent_request *take_sent)
+{
+	struct reply reply = {0};
+	int code = client_collect(context->client, take_sent, &reply, &context->error);
+	bool goes_on = operation->take(
+		operation, index, &(struct operation_result){code, context->error.text, reply.response, reply.payload});
+	reply_finish(&reply);
+	return goes_on;
+}
+
+int try_operation(struct context *context, struct client_operation *operation)
+{
+	struct sent_request **sent = mem_array(operation->requests_max, sizeof *sent);
+	bool goes_on = true;
+	for (size_t count; goes_on && (count = operation->prepare(operation)) > 0;) {
+		for (size_t i = 0; i < count; i++)
+			sent[i] = client_send(context->client, &operation->requests[i], operation->payload);
+		for (size_t i = 0; i < count; i++) {
+			if (goes_on)
+				goes_on = pass_response(context, operation, i, sent[i]);
+			else
+				client_abandon(sent[i]);
+		}
+	}
+	mem_free(sent);
+	if (operation->refusal.code != 0)
+		context->error = operation->refusal;
+	return goes_on ? operation->refusal.code : context->error.code;
+}
+
+void cancel_transfer(struct context *context, Clusterd__Wire__Request *request)
+{
+	const struct error cause = context->error;
+	request->continue_volume->offset = UINT64_MAX; /* A wrong offset ends the transfer. */
+	try_ask_within(context, CANCEL_TRANSFER_MS, request, nullptr);
+	context->error = cause;
+}
+
 int try_json(struct context *context, Clusterd__Wire__Request *request, struct slice *ret_json)
 {
 	struct reply reply;

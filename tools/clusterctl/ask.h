@@ -9,6 +9,7 @@
 #include "command.h"
 
 #include "base/json_reader.h"
+#include "queries/operation.h"
 #include "queries/request_builder.h"
 
 /* A reply for the functions of output.h, from the names of columns and a JSON array of rows. It lives like a request. */
@@ -24,6 +25,12 @@ int ask(struct context *context, Clusterd__Wire__Request *request, struct reply 
 /* These need a connection, print nothing, and return an ERR_ code with its message in the context. */
 int try_ask(struct context *context, Clusterd__Wire__Request *request, struct reply *ret_reply);
 int try_ask_within(struct context *context, msec timeout, Clusterd__Wire__Request *request, struct reply *ret_reply);
+
+/* Runs an operation to its end. Like try_ask, it needs a connection and returns an ERR_ code. */
+int try_operation(struct context *context, struct client_operation *operation);
+/* Ends the transfer that this ContinueVolume request belongs to, because a node has only a few places for transfers and a
+ * task may be waiting for the volume. The error in the context stays. */
+void cancel_transfer(struct context *context, Clusterd__Wire__Request *request);
 
 /* Fails with ERR_UNSUPPORTED if the request has a field that an older server would ignore. The functions of this file call it.
  * A command calls it too if it sends the request in another way, or does work that a later refusal would waste. */

@@ -137,6 +137,8 @@ int kept_directory_download(struct context *context, Clusterd__Wire__Request *re
 	                   : error_set(&context->error, ERR_IO, "cannot create %s: %s", target, strerror(errno));
 	if (code == 0)
 		code = extract(context, file, target);
+	else
+		cancel_transfer(context, request);
 	if (file >= 0)
 		close(file);
 	mem_free(archive);

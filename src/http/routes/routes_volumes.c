@@ -2,6 +2,7 @@
  * request, so an archive that is larger than a request body is uploaded in several requests. */
 #include "base/json_reader.h"
 #include "http/internal.h"
+#include "queries/volume_deletion.h"
 #include "queries/volumes.h"
 #include "records/volume_stamp.h"
 
@@ -55,16 +56,6 @@ static void node_found(struct exchange *exchange, const Clusterd__Wire__Response
 		exchange->then(exchange);
 }
 
-static void send_volume_query(struct exchange *exchange, native_done *done)
-{
-	struct query query = query_begin("SELECT node_id, iif(created, " VOLUME_STAMP_SQL ", '') FROM (" VOLUME_LISTING
-	                                 ") AS v");
-	query_add_text(exchange, &query, "WHERE job = ?", ((struct transfer *)exchange->state)->job);
-	query_add_text(exchange, &query, "AND name = ?", parameter_text(exchange, "name"));
-	query_add_number(exchange, &query, "AND task = ?", parameter_number(exchange, "task"));
-	query_send(exchange, &query, 1, done);
-}
-
 /* A route without `job` is for shared volumes. */
 static void find_node(struct exchange *exchange, exchange_step *then)
 {
@@ -72,18 +63,26 @@ static void find_node(struct exchange *exchange, exchange_step *then)
 	transfer->job = parameter_find(exchange, "job") != NULL ? parameter_text(exchange, "job")
 	                                                        : arena_string(&exchange->arena, SLICE(SHARED_JOB));
 	exchange->then = then;
-	send_volume_query(exchange, node_found);
+	struct query query = query_begin("SELECT node_id, iif(created, " VOLUME_STAMP_SQL ", '') FROM (" VOLUME_LISTING
+	                                 ") AS v");
+	query_add_text(exchange, &query, "WHERE job = ?", transfer->job);
+	query_add_text(exchange, &query, "AND name = ?", parameter_text(exchange, "name"));
+	query_add_number(exchange, &query, "AND task = ?", parameter_number(exchange, "task"));
+	query_send(exchange, &query, 1, node_found);
+}
+
+static Clusterd__Wire__VolumeFiles *bind_volume(struct exchange *exchange)
+{
+	Clusterd__Wire__VolumeFiles *body = native_bind(exchange);
+	body->node = ((struct transfer *)exchange->state)->node;
+	body->stamp = ((struct transfer *)exchange->state)->stamp;
+	return body;
 }
 
 /* Sends the route's own request to the volume's node, which may need long for many files. */
 static void ask_node(struct exchange *exchange, uint32_t action, native_done *done)
 {
-	Clusterd__Wire__VolumeFiles *body = native_bind(exchange);
-	body->node = ((struct transfer *)exchange->state)->node;
-	body->stamp = ((struct transfer *)exchange->state)->stamp;
-	body->action = action;
-	if (action == ACTION(DELETE))
-		body->other = body->name;
+	bind_volume(exchange)->action = action;
 	native_wait(&exchange->native, SLICE(""), done, MSEC_NEVER, NULL);
 }
 
@@ -99,75 +98,21 @@ static void get_volume_size(struct exchange *exchange)
 
 /* --- deleting --- */
 
-/* A volume that no task has used has no directory. */
-static bool forgive_missing(struct exchange *exchange, const Clusterd__Wire__Error *error)
+static void reply_deleted(struct exchange *exchange)
 {
-	if (error->code == ERR_NOT_FOUND)
-		reply_payload(exchange, NULL, SLICE(""));
-	return error->code == ERR_NOT_FOUND;
+	reply_payload(exchange, NULL, SLICE(""));
 }
 
-static void delete_files(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+static void start_deletion(struct exchange *exchange)
 {
-	(void)response;
-	struct slice row;
-	if (row_first(payload, &row)) {
-		reply_payload(exchange, NULL, SLICE(""));
-		return;
-	}
-	ask_node(exchange, ACTION(DELETE), reply_payload);
-	exchange->native.failed = forgive_missing;
-}
-
-/* A repeat with the same idempotency key gets the first answer and deletes no row. A row that exists now therefore belongs
- * to a newer volume, whose files must stay. */
-static void check_row_is_gone(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
-{
-	(void)response;
-	(void)payload;
-	send_volume_query(exchange, delete_files);
-}
-
-static void delete_row(struct exchange *exchange)
-{
-	Clusterd__Wire__ChangeVolume *body = native_prepare(exchange, &exchange->native, BODY(CHANGE_VOLUME));
-	body->job = parameter_text(exchange, "job");
-	body->name = parameter_text(exchange, "name");
-	body->task = (uint32_t)parameter_number(exchange, "task");
-	body->only_unused = true;
-	native_send(&exchange->native, SLICE(""), check_row_is_gone);
-}
-
-static void delete_unless_in_doubt(struct exchange *exchange, const Clusterd__Wire__Response *response,
-                                   struct slice payload)
-{
-	(void)response;
-	const char *stamp = ((struct transfer *)exchange->state)->stamp;
-	const struct volume_copy copy = volume_copy_find(payload, parameter_text(exchange, "name"),
-	                                                 (uint32_t)parameter_number(exchange, "task"));
-	enum volume_verdict verdict = volume_judge(volume_stamp_parse(slice_of(stamp)).versions[0], &copy);
-	if (stamp[0] != '\0' && copy.exists && verdict != VOLUME_CURRENT)
-		reply_problem(exchange, 409, "conflict", "the directory on its node %s; " VOLUME_DOUBT_REMEDY,
-		              volume_verdict_text(verdict));
-	else
-		delete_row(exchange);
-}
-
-/* The node refuses this if it could not delete the volume (daemon/services/volume_service.c). */
-static void list_directories(struct exchange *exchange)
-{
-	Clusterd__Wire__VolumeFiles *body = native_prepare(exchange, &exchange->native, BODY(MEASURE_VOLUME));
-	body->node = ((struct transfer *)exchange->state)->node;
-	body->job = parameter_text(exchange, "job");
-	body->action = ACTION(DELETE);
-	body->other = parameter_text(exchange, "name");
-	body->task = (uint32_t)parameter_number(exchange, "task");
-	native_wait(&exchange->native, SLICE(""), delete_unless_in_doubt, MSEC_NEVER, NULL);
+	struct volume_deletion *deletion = arena_alloc(&exchange->arena, sizeof *deletion);
+	volume_deletion_begin(deletion, bind_volume(exchange), "its node");
+	operation_start(exchange, &deletion->operation, reply_deleted);
 }
 
 static void delete_volume(struct exchange *exchange)
 {
-	find_node(exchange, list_directories);
+	find_node(exchange, start_deletion);
 }
 
 /* --- archives --- */

@@ -204,6 +204,8 @@ int archive_upload(struct compose *compose, const struct pack *pack, Clusterd__W
 	}
 	if (code == 0 && (code = check_unchanged(pack, &context->error)) == 0)
 		code = send_piece(context, &body, 0);
+	if (code != 0 && body.transfer != 0)
+		cancel_transfer(context, REQUEST_WITH(continue_upload, &body));
 	buffer_finish(&names);
 	return code == 0 ? EXIT_DONE : fail(compose, source);
 }

@@ -11,6 +11,7 @@
 #include "base/json_writer.h"
 #include "base/memory.h"
 #include "records/volume_stamp.h"
+#include "queries/volume_deletion.h"
 #include "queries/volumes.h"
 #include "queries/cluster.h"
 
@@ -91,12 +92,11 @@ static void offer(const char *purpose, const char *verb, const Clusterd__Wire__V
 	        files->name, files->task, node);
 }
 
-static int change(struct context *context, const struct volume *volume, bool only_unused, const char *move_to)
+static int change(struct context *context, const struct volume *volume, const char *move_to)
 {
 	return ask(context,
 	           REQUEST(change_volume, ChangeVolume, .job = volume->files.job, .name = volume->files.name,
-	                   .task = volume->files.task, .only_unused = only_unused, .move_to = unconst(move_to),
-	                   .stamp = volume->files.stamp),
+	                   .task = volume->files.task, .move_to = unconst(move_to), .stamp = volume->files.stamp),
 	           NULL);
 }
 
@@ -169,9 +169,7 @@ static int transfer(struct context *context, struct volume *volume, uint32_t act
 		return EXIT_DONE;
 	if (ending_signal == 0)
 		print_error("cannot %s the archive: %s", ferror(stdin) ? "read" : "write", strerror(errno));
-	body.offset = UINT64_MAX; /* A wrong offset ends the transfer, for which a task may be waiting. */
-	client_set_timeout(context->client, (msec)CANCEL_SECONDS * 1000);
-	try_ask(context, request, NULL);
+	cancel_transfer(context, request);
 	return EXIT_FAILED;
 }
 
@@ -232,7 +230,7 @@ static int adopt_volume(struct context *context, struct volume *volume, const st
 	if (code != 0 || (code = ask_json(context, REQUEST_WITH(begin_volume, &volume->files), &json)) != 0)
 		return code;
 	volume->files.stamp = json_keep(&context->arena, json_get(json, "stamp"));
-	code = change(context, volume, false, volume->node);
+	code = change(context, volume, volume->node);
 	if (code == 0)
 		recover_accept_volume(context, volume->files.job, volume->files.name, volume->files.task);
 	if (code == 0 && volume->home[0] != '\0' && !is_at_home(volume) && home_may_have_copy(context, volume))
@@ -268,26 +266,22 @@ static int judge_copy(struct context *context, const struct volume *volume, uint
 	return 0;
 }
 
-/* No copy is deleted while it is unclear which one is the volume. `is_spare`: the command names a copy with --node. */
-static int need_intact_volume(struct context *context, struct volume *volume, bool is_spare)
+/* A copy that --node names is deleted only if another one is the volume beyond doubt. */
+static int need_intact_volume(struct context *context, struct volume *volume)
 {
 	const Clusterd__Wire__VolumeFiles *files = &volume->files;
 	enum volume_verdict verdict = VOLUME_MISSING;
-	if (volume->home[0] == '\0' || (!is_spare && (volume->home_id == 0 || volume->stamp[0] == '\0')))
+	if (volume->home[0] == '\0')
 		return 0;
 	bool answers = volume->home_id != 0 && judge_copy(context, volume, volume->home_id, &verdict) == 0;
-	if (!answers && !is_spare)
-		return report(context);
 	if (verdict != VOLUME_CURRENT && verdict != VOLUME_MISSING)
-		return FAIL_WITH(EXIT_FAILED,
-		                 "nothing was deleted, because the directory on %s %s; " VOLUME_DOUBT_REMEDY,
-		                 volume->home, volume_verdict_text(verdict));
-	if (is_spare && is_at_home(volume))
+		return FAIL_WITH(EXIT_FAILED, VOLUME_DELETION_IN_DOUBT, volume->home, volume_verdict_text(verdict));
+	if (is_at_home(volume))
 		return FAIL_WITH(
 			EXIT_FAILED,
 			"the directory on %s is the volume itself, not an old copy; to delete the volume, omit --node",
 			volume->node);
-	if (is_spare && verdict == VOLUME_MISSING)
+	if (verdict == VOLUME_MISSING)
 		return FAIL_WITH(EXIT_FAILED,
 		                 "the copy on %s may be the only one, because the volume's node %s %s; keep it with "
 		                 "`clusterctl volume adopt %s %s --task %u --node %s`, or give the volume up with "
@@ -312,45 +306,27 @@ static int delete_doubtful_copy(struct context *context, struct volume *volume)
 	return ask_node(context, &volume->files, ACTION(DELETE), &(long long){0}) == 0 ? EXIT_DONE : report(context);
 }
 
-/* The catalog changes only if the node could delete the files (daemon/services/volume_service.c). */
-static int give_up(struct context *context, struct volume *volume)
+static int delete_spare_copy(struct context *context, struct volume *volume)
 {
-	Clusterd__Wire__VolumeFiles *files = &volume->files;
-	files->other = files->name;
-	int code = ask(context,
-	               REQUEST(measure_volume, VolumeFiles, .node = files->node, .job = files->job, .task = files->task,
-	                       .action = ACTION(DELETE), .other = files->name),
-	               NULL);
-	return code != 0 ? code : change(context, volume, true, "");
-}
-
-/* ERR_NOT_FOUND may also mean that the node is gone. This keeps the error in the context. */
-static bool has_no_directory(struct context *context, const struct volume *volume)
-{
-	const struct error error = context->error;
-	struct slice list;
-	bool answers = ask_directories(context, volume->files.node, volume->files.job, &list) == 0;
-	context->error = error;
-	return answers && !volume_copy_find(list, volume->files.name, volume->files.task).exists;
+	int code = need_intact_volume(context, volume);
+	if (code != 0 || (code = need_node(context, volume)) != 0)
+		return code;
+	return ask_node(context, &volume->files, ACTION(DELETE), &(long long){0}) == 0 ? EXIT_DONE : report(context);
 }
 
 static int delete_volume(struct context *context, struct volume *volume, const struct arguments *arguments)
 {
-	long long unused;
+	struct volume_deletion deletion;
 	if (flag_given(arguments, "--in-doubt"))
 		return delete_doubtful_copy(context, volume);
-	int code = need_intact_volume(context, volume, flag_given(arguments, "--node"));
-	if (code == 0)
-		code = need_node(context, volume);
-	if (code == 0 && is_at_home(volume))
-		code = give_up(context, volume);
-	if (code != 0)
+	if (flag_given(arguments, "--node"))
+		return delete_spare_copy(context, volume);
+	int code = need_node(context, volume);
+	volume_deletion_begin(&deletion, &volume->files, volume->home);
+	if (code != 0 || try_operation(context, &deletion.operation) == 0)
 		return code;
-	code = ask_node(context, &volume->files, ACTION(DELETE), &unused);
-	if (code == 0 || (code == ERR_NOT_FOUND && is_at_home(volume) && has_no_directory(context, volume)))
-		return EXIT_DONE;
 	code = report(context);
-	if (is_at_home(volume))
+	if (deletion.step >= DELETION_CHECKS_ROW)
 		offer("The volume is no longer listed. Delete its files", "delete", &volume->files, volume->node);
 	return code;
 }
@@ -377,7 +353,7 @@ static int forget_volume(struct context *context, struct volume *volume, const s
 	bool has_copy = !volume->in_use && home_may_have_copy(context, volume);
 	if (!volume->in_use && volume->stamp[0] != '\0')
 		name_outdated_copies(context, &volume->files);
-	int code = change(context, volume, false, "");
+	int code = change(context, volume, "");
 	if (code != 0 || !has_copy)
 		return code;
 	name_previous_copy(volume);

@@ -206,10 +206,8 @@ static int copy_files(struct context *context, struct moved *one)
 			        (double)one->bytes / MIB);
 		}
 	}
-	for (size_t i = 0; code != 0 && i < 2 && ends[i].transfer != 0; i++) {
-		ends[i].offset = UINT64_MAX; /* A wrong offset ends the transfer. */
-		try_ask_within(context, ABORT_MS, REQUEST_WITH(continue_volume, &ends[i]), NULL);
-	}
+	for (size_t i = 0; code != 0 && i < 2 && ends[i].transfer != 0; i++)
+		cancel_transfer(context, REQUEST_WITH(continue_volume, &ends[i]));
 	return code;
 }
 
