@@ -91,15 +91,6 @@ struct instance_filter action_filter_of_pass(const struct instance_filter *filte
 	return narrowed;
 }
 
-struct instance_filter action_count_awaited(const struct instance_filter *page, uint64_t last_id)
-{
-	struct instance_filter narrowed = *page;
-	narrowed.form = COUNT_ALL;
-	narrowed.only |= ONLY_AWAITED;
-	narrowed.before_id = last_id + 1;
-	return narrowed;
-}
-
 /* The cluster's keys are global, so the one of a request names its action and its instance. */
 static void add_key(const struct instance_action *action, const struct action_options *options, uint64_t id,
                     struct arena *arena, Clusterd__Wire__Request *request)
@@ -137,10 +128,4 @@ void action_prepare(const struct instance_action *action, const struct action_op
 	memcpy((char *)request + field->offset, &body, sizeof body);
 	if (options->idempotency_key != NULL)
 		add_key(action, options, id, arena, request);
-}
-
-bool action_error_is_local(int code)
-{
-	return code == ERR_CONFLICT || code == ERR_NOT_FOUND || code == ERR_INVALID || code == ERR_TYPE ||
-	       code == ERR_LIMIT || code == ERR_REUSED;
 }

@@ -1,6 +1,5 @@
-/* The actions that can be applied to one instance, or to all that match a filter. clusterctl and the HTTP API share this
- * table, and both send one ordinary request for each instance, oldest first. A new action needs a row in
- * wire/instance_action_table.h, and its options here.
+/* The actions that can be applied to one instance, or to all that match a filter. bulk_run.h sends one ordinary
+ * request for each instance. A new action needs a row in wire/instance_action_table.h, and its options here.
  *
  * An action narrows the filter to the instances that still need it, so repeating an interrupted run does only the rest.
  * A signal leaves no such mark, and relies on an idempotency key. */
@@ -50,13 +49,8 @@ int action_find(const char *name, const struct instance_action **ret_action, str
 int action_narrow(const struct instance_action *action, struct instance_filter *filter, struct error *error);
 enum action_pass action_first_pass(const struct instance_action *action, const struct instance_filter *filter);
 struct instance_filter action_filter_of_pass(const struct instance_filter *filter, enum action_pass pass);
-/* Counts the instances of a page that a parent awaits. If there are none, all can end in any order, so their requests
- * can be in progress together and share the writes of the log. */
-struct instance_filter action_count_awaited(const struct instance_filter *page, uint64_t last_id);
 /* Fills in the request for one instance. It points into the arena and the options. Its payload is `options->value`. */
 void action_prepare(const struct instance_action *action, const struct action_options *options, uint64_t id,
                     struct arena *arena, Clusterd__Wire__Request *request);
-/* Whether an error concerns only the one instance, so that the others can go on. */
-bool action_error_is_local(int code);
 
 #endif

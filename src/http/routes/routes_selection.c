@@ -4,8 +4,7 @@
  * node therefore keeps nothing between pages, and any node can continue. The cursor has the last id that was handled and
  * the last id that matched at the beginning, so that a run ends even though new instances match. */
 #include "http/routes/instance_filter.h"
-#include "queries/instance_actions.h"
-#include "queries/instance_statements.h"
+#include "queries/bulk_run.h"
 #include "wire/actions.h"
 
 #define PAGE_SIZE_MAX 1000
@@ -94,37 +93,22 @@ static void count_instances(struct exchange *exchange)
 
 /* --- acting --- */
 
-struct outcome {
-	uint64_t id;
-	enum action_pass pass; /* that has found it */
-	enum { DONE, SKIPPED, REFUSED } kind;
-	bool asks; /* It runs a function, and gets the signal as a request. */
-	uint64_t fork, request;
-	struct slice warning; /* JSON; empty: none */
-	const char *error;
-};
-
 struct bulk {
 	struct instance_filter filter; /* first; see filter_resolve */
-	const struct instance_action *action;
-	struct action_options options;
+	struct bulk_run run;
+	struct exchange *exchange;
+	struct action_outcome *page;
+	size_t count;
 	msec until;
-	struct outcome *page;
-	size_t count, sent, answered, handled;
-	struct native natives[TOGETHER_MAX]; /* for the instances from `handled` to `sent` */
-	bool together;                       /* see is_independent and action_count_awaited */
-	bool asks_functions;
-	bool more; /* after this page */
-	enum action_pass pass;
 };
 
 static void write_outcomes(struct json_writer *json, const struct bulk *bulk, const char *name, unsigned kind)
 {
 	json_begin_array(json, name);
-	for (const struct outcome *one = bulk->page; one < bulk->page + bulk->handled; one++) {
-		if (one->kind == kind && kind == SKIPPED)
+	for (const struct action_outcome *one = bulk->page; one < bulk->page + bulk->count; one++) {
+		if (one->kind == kind && kind == ACTION_SKIPPED)
 			json_write_uint(json, NULL, one->id);
-		if (one->kind != kind || kind == SKIPPED)
+		if (one->kind != kind || kind == ACTION_SKIPPED)
 			continue;
 		json_begin_object(json, NULL);
 		json_write_uint(json, "id", one->id);
@@ -132,9 +116,9 @@ static void write_outcomes(struct json_writer *json, const struct bulk *bulk, co
 			json_write_uint(json, "fork", one->fork);
 		if (one->request != 0)
 			json_write_uint(json, "request", one->request);
-		if (one->warning.size != 0)
-			json_write_raw(json, "warning", one->warning);
-		if (kind == REFUSED)
+		if (one->warning != nullptr)
+			json_write_string(json, "warning", one->warning);
+		if (kind == ACTION_REFUSED)
 			json_write_string(json, "error", one->error);
 		json_end_object(json);
 	}
@@ -146,189 +130,60 @@ static void reply_page(struct exchange *exchange)
 	const struct bulk *bulk = exchange->state;
 	struct json_writer *json = &exchange->json;
 	json_begin_object(json, NULL);
-	write_outcomes(json, bulk, "done", DONE);
-	write_outcomes(json, bulk, "skipped", SKIPPED);
-	write_outcomes(json, bulk, "refused", REFUSED);
-	if (bulk->more || bulk->handled < bulk->count)
-		write_cursor(json, "next", bulk->page[bulk->handled - 1].pass, bulk->page[bulk->handled - 1].id,
-		             bulk->filter.before_id);
+	write_outcomes(json, bulk, "done", ACTION_DONE);
+	write_outcomes(json, bulk, "skipped", ACTION_SKIPPED);
+	write_outcomes(json, bulk, "refused", ACTION_REFUSED);
+	if (bulk->run.more)
+		write_cursor(json, "next", bulk->run.pass, bulk->run.filter.after_id, bulk->run.filter.before_id);
 	else
 		json_write_null(json, "next");
 	json_end_object(json);
 	reply_json(exchange);
 }
 
-static void act_on_next(struct exchange *exchange);
-static void read_page(struct exchange *exchange);
+static void keep_outcome(struct bulk_run *run, const struct action_outcome *outcome)
+{
+	struct bulk *bulk = run->context;
+	struct arena *arena = &bulk->exchange->arena;
+	struct action_outcome *kept = &bulk->page[bulk->count++];
+	*kept = *outcome;
+	kept->warning = outcome->warning != nullptr ? arena_string(arena, slice_of(outcome->warning)) : nullptr;
+	kept->error = outcome->error != nullptr ? arena_string(arena, slice_of(outcome->error)) : nullptr;
+	msec now = loop_now(bulk->exchange->http->loop);
+	if (bulk->count == 1)
+		bulk->until = now + PAGE_MS;
+	if (now > bulk->until)
+		run->left = 0;
+}
 
-static struct outcome *note_answer(struct exchange *exchange)
+static void finish_run(struct exchange *exchange)
+{
+	bulk_run_finish(&((struct bulk *)exchange->state)->run);
+}
+
+static void start_run(struct exchange *exchange)
 {
 	struct bulk *bulk = exchange->state;
-	if (++bulk->answered == bulk->sent)
-		exchange_defer(exchange, act_on_next);
-	return &bulk->page[bulk->handled + (size_t)(exchange->answered - bulk->natives)];
-}
-
-static void acted(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
-{
-	struct outcome *outcome = note_answer(exchange);
-	struct slice warning;
-	struct buffer quoted = BUFFER_EMPTY;
-	if (response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_STARTED) {
-		outcome->fork = response->started->instance;
-		if (response->started->warning[0] != '\0')
-			json_quote(&quoted, slice_of(response->started->warning));
-	} else if (response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_REPLY) {
-		outcome->request = response->reply->request;
-	} else if (payload.size != 0 && json_member(payload, SLICE("warning"), &warning)) {
-		buffer_append_slice(&quoted, warning);
-	}
-	if (quoted.size != 0)
-		outcome->warning = slice_of(arena_string(&exchange->arena, buffer_slice(&quoted)));
-	buffer_finish(&quoted);
-}
-
-static void checked_again(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
-{
-	(void)response;
-	struct bulk *bulk = exchange->state;
-	struct slice row;
-	uint64_t next_match = row_first(payload, &row) ? (uint64_t)row_number(row, 0) : UINT64_MAX;
-	for (; bulk->handled < bulk->sent && bulk->page[bulk->handled].id <= next_match; bulk->handled++) {
-		struct outcome *one = &bulk->page[bulk->handled];
-		if (one->error != NULL)
-			one->kind = one->id == next_match ? REFUSED : bulk->action->reaches_children ? DONE : SKIPPED;
-	}
-	exchange_defer(exchange, act_on_next);
-}
-
-/* A refusal is no failure if the instance has changed since the page was read, perhaps by the action on its parent. */
-static void check_again(struct exchange *exchange)
-{
-	const struct bulk *bulk = exchange->state;
-	struct instance_filter filter = bulk->filter;
-	filter.after_id = bulk->page[bulk->handled].id - 1;
-	filter.before_id = bulk->page[bulk->sent - 1].id + 1;
-	struct query query = filter_query(exchange, &filter, "id");
-	query_send(exchange, &query, 1, checked_again);
-}
-
-static bool refused(struct exchange *exchange, const Clusterd__Wire__Error *error)
-{
-	if (!action_error_is_local(error->code))
-		return false;
-	note_answer(exchange)->error = arena_string(&exchange->arena, slice_of(error->text));
-	return true;
-}
-
-static void act_on_next(struct exchange *exchange)
-{
-	struct bulk *bulk = exchange->state;
-	for (; bulk->handled < bulk->sent; bulk->handled++) {
-		if (bulk->page[bulk->handled].error != NULL) {
-			check_again(exchange);
-			return;
-		}
-	}
-	if (bulk->pass != PASS_REST && bulk->handled == bulk->count && !bulk->more) {
-		bulk->pass++;
-		bulk->filter.after_id = 0;
-		read_page(exchange);
-		return;
-	}
-	if (bulk->handled == bulk->count || (bulk->handled > 0 && loop_now(exchange->http->loop) > bulk->until)) {
-		reply_page(exchange);
-		return;
-	}
-	for (size_t i = 0; i < (bulk->together ? TOGETHER_MAX : 1) && bulk->sent < bulk->count; i++) {
-		struct native *native = &bulk->natives[i];
-		native_prepare(exchange, native, bulk->action->request);
-		const struct outcome *one = &bulk->page[bulk->sent++];
-		action_prepare(bulk->action, &bulk->options, one->id, &exchange->arena, &native->message);
-		if (one->asks)
-			native->message.body_case = BODY(ASK); /* Its body is that of a signal. */
-		native->failed = refused;
-		native_send(native, bulk->options.value, acted);
-	}
-}
-
-static void awaited_counted(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
-{
-	(void)response;
-	struct bulk *bulk = exchange->state;
-	struct slice row;
-	bulk->together = row_first(payload, &row) && row_number(row, 0) == 0;
-	act_on_next(exchange);
-}
-
-static bool count_refused(struct exchange *exchange, const Clusterd__Wire__Error *error)
-{
-	(void)error;
-	((struct bulk *)exchange->state)->together = false;
-	exchange_defer(exchange, act_on_next);
-	return true;
-}
-
-static void page_read(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
-{
-	struct bulk *bulk = exchange->state;
-	struct json_iterator rows;
-	struct slice key;
-	struct slice row;
-	struct outcome *page = arena_alloc(&exchange->arena, (bulk->count + json_count(payload) + 1) * sizeof *page);
-	bulk->page = bulk->count != 0 ? memcpy(page, bulk->page, bulk->count * sizeof *page) : page;
-	for (json_iterate(&rows, payload); json_next(&rows, &key, &row);)
-		bulk->page[bulk->count++] = (struct outcome){.id = (uint64_t)row_number(row, 0),
-		                                             .pass = bulk->pass,
-		                                             .asks = bulk->asks_functions && row_number(row, 1) != 0};
-	bulk->more = (response->rows->truncated && bulk->count > 0) ||
-	             (bulk->pass != PASS_REST && bulk->count == page_limit(exchange));
-	bulk->until = loop_now(exchange->http->loop) + PAGE_MS;
-	bulk->together = bulk->action->is_independent;
-	if (!bulk->action->ends || bulk->count - bulk->handled < 2) {
-		act_on_next(exchange);
-		return;
-	}
-	struct instance_filter filter = action_filter_of_pass(&bulk->filter, bulk->pass);
-	filter = action_count_awaited(&filter, bulk->page[bulk->count - 1].id);
-	struct query query = filter_query(exchange, &filter, "");
-	query_send(exchange, &query, 1, awaited_counted);
-	exchange->native.failed = count_refused;
-}
-
-static void read_page(struct exchange *exchange)
-{
-	struct bulk *bulk = exchange->state;
-	bulk->filter.form = LIST_OLDEST_FIRST;
-	bulk->filter.limit = page_limit(exchange) - (uint32_t)bulk->count + 1;
-	struct instance_filter filter = action_filter_of_pass(&bulk->filter, bulk->pass);
-	struct query query = filter_query(exchange, &filter, bulk->asks_functions ? SQL_ID_AND_IS_FUNCTION : "id");
-	query_send(exchange, &query, bulk->filter.limit - 1, page_read);
-}
-
-static void end_found(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
-{
-	(void)response;
-	struct bulk *bulk = exchange->state;
-	struct slice row;
-	bulk->filter.before_id = (row_first(payload, &row) ? (uint64_t)row_number(row, 0) : 0) + 1;
-	read_page(exchange);
-}
-
-static void find_end(struct exchange *exchange)
-{
-	struct query query = filter_query(exchange, exchange->state, "id");
-	query_send(exchange, &query, 1, end_found);
+	struct bulk_run *run = &bulk->run;
+	bulk->exchange = exchange;
+	bulk->page = arena_alloc(&exchange->arena, page_limit(exchange) * sizeof *bulk->page);
+	run->filter = bulk->filter;
+	run->left = run->page_size = page_limit(exchange);
+	run->report = keep_outcome;
+	run->context = bulk;
+	bulk_run_begin(run, TOGETHER_MAX);
+	exchange->cleanup = finish_run;
+	operation_start(exchange, &run->operation, reply_page);
 }
 
 static bool read_cursor(struct exchange *exchange, struct bulk *bulk)
 {
 	struct instance_filter *filter = &bulk->filter;
 	const char *text = parameter_text(exchange, "after");
-	bulk->pass = action_first_pass(bulk->action, filter);
-	if (bulk->pass != PASS_REST && text[0] != '\0' && text[0] != '0') /* a count's cursor begins with 0 */
-		bulk->pass = text[0] == 'q' ? PASS_QUEUED : text[0] == 'a' ? PASS_AWAITING : PASS_REST;
-	text += bulk->pass != PASS_REST && text[0] == cursor_prefixes[bulk->pass][0];
+	bulk->run.pass = action_first_pass(bulk->run.action, filter);
+	if (bulk->run.pass != PASS_REST && text[0] != '\0' && text[0] != '0') /* a count's cursor begins with 0 */
+		bulk->run.pass = text[0] == 'q' ? PASS_QUEUED : text[0] == 'a' ? PASS_AWAITING : PASS_REST;
+	text += bulk->run.pass != PASS_REST && text[0] == cursor_prefixes[bulk->run.pass][0];
 	size_t size = strcspn(text, "-");
 	long long after;
 	long long before;
@@ -384,18 +239,18 @@ static bool read_options(struct exchange *exchange, struct bulk *bulk)
 	else if (exchange->body.size != 0)
 		parameters_of_object(exchange, members, json_trim(exchange->body), values);
 	for (size_t i = 0; i < MEMBER_COUNT && exchange->request != NULL; i++) {
-		if (values[i].given && strstr(members[i].help, bulk->action->name) == NULL)
+		if (values[i].given && strstr(members[i].help, bulk->run.action->name) == NULL)
 			reply_invalid(exchange, "%s is only for the action %s", members[i].name, members[i].help);
 	}
-	if (exchange->request != NULL && bulk->action->request == BODY(SIGNAL) && !values[NAME].given)
+	if (exchange->request != NULL && bulk->run.action->request == BODY(SIGNAL) && !values[NAME].given)
 		reply_invalid(exchange, "name is required");
 	if (exchange->request != NULL && key != NULL && (key[0] == '\0' || strlen(key) > ACTION_KEY_MAX))
 		reply_invalid(exchange, "the Idempotency-Key of a bulk action must have 1 to %d characters",
 		              ACTION_KEY_MAX);
 	if (exchange->request == NULL)
 		return false;
-	bulk->asks_functions = values[ASK_FUNCTIONS].number != 0;
-	bulk->options = (struct action_options){
+	bulk->run.asks_functions = values[ASK_FUNCTIONS].number != 0;
+	bulk->run.options = (struct action_options){
 		.is_bulk = true,
 		.idempotency_key = key,
 		.same_versions = values[SAME_VERSIONS].number != 0,
@@ -409,24 +264,16 @@ static bool read_options(struct exchange *exchange, struct bulk *bulk)
 	return true;
 }
 
-static void finish_natives(struct exchange *exchange)
-{
-	struct bulk *bulk = exchange->state;
-	for (size_t i = 0; i < TOGETHER_MAX; i++)
-		native_finish(&bulk->natives[i]);
-}
-
 static void bulk_action(struct exchange *exchange)
 {
 	struct bulk *bulk = exchange->state = arena_alloc(&exchange->arena, sizeof *bulk);
-	exchange->cleanup = finish_natives;
 	keep_to_one_namespace(exchange);
 	if (parameter_number(exchange, "limit") > PAGE_SIZE_MAX)
 		reply_invalid(exchange, "limit must be from 1 to %d", PAGE_SIZE_MAX);
 	else if (filter_read(exchange, &bulk->filter) && check_no_empty_filter(exchange, &bulk->filter) &&
-	         (bulk->action = narrow(exchange, &bulk->filter)) != NULL && read_options(exchange, bulk) &&
+	         (bulk->run.action = narrow(exchange, &bulk->filter)) != NULL && read_options(exchange, bulk) &&
 	         read_cursor(exchange, bulk))
-		filter_resolve(exchange, bulk->filter.before_id != 0 ? read_page : find_end);
+		filter_resolve(exchange, start_run);
 }
 
 /* clang-format off */

@@ -1,12 +1,12 @@
 /* Applies an action to one instance, or with --all to every instance that matches the filters. queries/instance_actions.h has
- * the actions. A run counts first, and then goes from the oldest instance to the newest, so that queues and schedules keep
- * their order. It takes each instance at most once, and none that was started after it began. */
+ * the actions, and queries/bulk_run.h takes the instances. A run counts them first, and asks for a confirmation. */
 #include "ask.h"
 #include "files.h"
 #include "safe_streams.h"
 #include "workflow_filter.h"
 
 #include "base/json_writer.h"
+#include "queries/bulk_run.h"
 #include "queries/registrations.h"
 #include <inttypes.h>
 #include <unistd.h>
@@ -24,8 +24,6 @@ struct run {
 	char key[17];   /* an idempotency key, if the user has given none */
 	uint64_t total, done, skipped, refused;
 	enum action_pass first_pass;
-	uint64_t last_sent;
-	uint64_t next_match; /* the instances of this page before it are known to match no longer */
 	msec reported;
 	bool shows_progress; /* the cursor is behind a line of progress */
 };
@@ -50,46 +48,17 @@ static void warn_of_other_tokens(struct context *context, uint64_t id)
 		            id, cell_text(context, row, 0), cell_number(row, 1), cell_text(context, row, 2), id);
 }
 
-static void print_warning_of(const struct run *run, uint64_t id, const struct reply *reply)
+static void print_warning_of(const struct run *run, const struct action_outcome *outcome)
 {
-	struct buffer text = BUFFER_EMPTY;
-	if (reply->response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_STARTED)
-		buffer_append_string(&text, reply->response->started->warning);
+	bool retries = run->action->request == CLUSTERD__WIRE__REQUEST__BODY_RETRY;
+	if (outcome->warning == nullptr)
+		return;
+	if (run->options.is_bulk || retries)
+		print_error("warning: workflow %" PRIu64 ": %s", outcome->id, outcome->warning);
 	else
-		json_get_text(reply->payload, "warning", &text);
-	if (text.size != 0 && (run->options.is_bulk || run->action->request == CLUSTERD__WIRE__REQUEST__BODY_RETRY))
-		print_error("warning: workflow %" PRIu64 ": %s", id, buffer_string(&text));
-	else if (text.size != 0)
-		print_error("warning: %s", buffer_string(&text));
-	if (text.size != 0 && run->action->request == CLUSTERD__WIRE__REQUEST__BODY_RETRY)
-		warn_of_other_tokens(run->context, id);
-	buffer_finish(&text);
-}
-
-static struct sent_request *send_action(struct run *run, uint64_t id)
-{
-	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
-	struct arena arena = {0};
-	action_prepare(run->action, &run->options, id, &arena, &request);
-	struct sent_request *sent = client_send(run->context->client, &request, run->options.value);
-	arena_finish(&arena);
-	run->last_sent = id;
-	return sent;
-}
-
-/* Returns the library's code, and leaves the error to the caller. `ret_started` is the instance that it started, or 0. */
-static int await_action(struct run *run, uint64_t id, struct sent_request *take_sent, uint64_t *ret_started)
-{
-	struct reply reply;
-	int code = client_collect(run->context->client, take_sent, &reply, &run->context->error);
-	clear_progress(run);
-	if (code != 0)
-		return code;
-	bool started = reply.response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_STARTED;
-	*ret_started = started ? reply.response->started->instance : 0;
-	print_warning_of(run, id, &reply);
-	reply_finish(&reply);
-	return 0;
+		print_error("warning: %s", outcome->warning);
+	if (retries)
+		warn_of_other_tokens(run->context, outcome->id);
 }
 
 /* The leader responds to a move before the replay, which may still refuse it. */
@@ -103,20 +72,22 @@ static void tell_where_outcome_is(const struct run *run, const char *id)
 
 static int act_on_one(struct run *run, const char *word)
 {
-	uint64_t id;
-	uint64_t started = 0;
-	int code = find_instance(run->context, word, &id);
-	if (code == 0)
-		code = need_client(run->context);
-	if (code == 0)
-		allow_time_for_files(run->context, run->options.value);
-	if (code == 0 && await_action(run, id, send_action(run, id), &started) != 0)
-		code = report(run->context);
-	if (code == 0)
-		tell_where_outcome_is(run, DECIMAL(id));
-	if (started != 0)
-		printf("%" PRIu64 "\n", started);
-	return code;
+	struct context *context = run->context;
+	Clusterd__Wire__Request request = CLUSTERD__WIRE__REQUEST__INIT;
+	struct action_outcome outcome = {0};
+	int code = find_instance(context, word, &outcome.id);
+	if (code != 0 || (code = need_client(context)) != 0)
+		return code;
+	allow_time_for_files(context, run->options.value);
+	action_prepare(run->action, &run->options, outcome.id, &context->arena, &request);
+	if (try_send(context, &request, run->options.value) != 0)
+		return report(context);
+	action_outcome_read(&outcome, context->last_reply.response, context->last_reply.payload, &context->arena);
+	print_warning_of(run, &outcome);
+	tell_where_outcome_is(run, DECIMAL(outcome.id));
+	if (outcome.fork != 0)
+		printf("%" PRIu64 "\n", outcome.fork);
+	return EXIT_DONE;
 }
 
 /* --- a dry run --- */
@@ -178,21 +149,6 @@ static int count(struct run *run)
 	return 0;
 }
 
-/* Returns the library's code. */
-static int try_count(struct context *context, struct instance_filter filter, long long *ret_count)
-{
-	struct instance_query query;
-	struct slice row;
-	filter.form = COUNT_ALL;
-	int code = instance_query_build(&filter, "", &query, &context->error);
-	if (code != 0)
-		return code;
-	if ((code = try_row(context, QUERY(query.sql, query.parameters, query.parameter_count), &row)) == 0)
-		*ret_count = cell_number(row, 0);
-	instance_query_finish(&query);
-	return code;
-}
-
 /* A queued child is taken after its parents. If one of those has its queue's turn, the child may get that turn. */
 static int warn_of_children(const struct run *run)
 {
@@ -231,32 +187,6 @@ static bool confirm(const struct run *run)
 	return false;
 }
 
-/* A refusal is no failure if the instance has changed since its page was read, perhaps by the action on its parent. */
-static int check_refusal(struct run *run, uint64_t id, bool *ret_still_matches)
-{
-	const struct error refusal = run->context->error;
-	struct instance_filter filter = run->filter;
-	struct reply reply;
-	if (!action_error_is_local(refusal.code))
-		return report(run->context);
-	if (id < run->next_match)
-		return 0;
-	filter.form = LIST_OLDEST_FIRST;
-	filter.limit = 1;
-	filter.after_id = id - 1;
-	filter.before_id = run->last_sent + 1;
-	int code = ask_instances(run->context, &filter, "id", &reply);
-	if (code != 0)
-		return code;
-	bool found = json_count(reply.payload) > 0;
-	run->next_match = found ? (uint64_t)cell_number(json_at(reply.payload, 0), 0) : filter.before_id;
-	*ret_still_matches = run->next_match == id;
-	reply_finish(&reply);
-	if (*ret_still_matches)
-		print_error("%" PRIu64 ": %s", id, refusal.text);
-	return 0;
-}
-
 static void show_progress(struct run *run)
 {
 	msec now = client_clock(run->context->client);
@@ -271,77 +201,40 @@ static void show_progress(struct run *run)
 	run->reported = now;
 }
 
-static int await_match(struct run *run, uint64_t id, struct sent_request *take_sent)
+static void print_outcome(struct bulk_run *bulk, const struct action_outcome *outcome)
 {
-	uint64_t started = 0;
-	bool still_matches = false;
-	bool done = await_action(run, id, take_sent, &started) == 0;
-	int code = done ? 0 : check_refusal(run, id, &still_matches);
-	if (code != 0)
-		return code;
-	done = done || (!still_matches && run->action->reaches_children);
-	if (started != 0)
-		printf("%" PRIu64 " %" PRIu64 "\n", id, started);
-	else if (done)
-		printf("%" PRIu64 "\n", id);
-	++*(done ? &run->done : still_matches ? &run->refused : &run->skipped);
+	struct run *run = bulk->context;
+	clear_progress(run);
+	print_warning_of(run, outcome);
+	if (outcome->fork != 0)
+		printf("%" PRIu64 " %" PRIu64 "\n", outcome->id, outcome->fork);
+	else if (outcome->kind == ACTION_DONE)
+		printf("%" PRIu64 "\n", outcome->id);
+	else if (outcome->kind == ACTION_REFUSED)
+		print_error("%" PRIu64 ": %s", outcome->id, outcome->error);
+	++*(outcome->kind == ACTION_DONE      ? &run->done
+	    : outcome->kind == ACTION_REFUSED ? &run->refused
+	                                      : &run->skipped);
 	show_progress(run);
-	return 0;
-}
-
-/* Also false if the server does not respond. */
-static bool none_is_awaited(struct context *context, const struct instance_filter *page, uint64_t last_id)
-{
-	long long awaited;
-	return try_count(context, action_count_awaited(page, last_id), &awaited) == 0 && awaited == 0;
-}
-
-static int act_on_page(struct run *run, struct instance_filter *page, struct slice rows)
-{
-	uint64_t ids[INDEPENDENT_PAGE_SIZE];
-	struct sent_request *sent[INDEPENDENT_PAGE_SIZE];
-	size_t size = 0;
-	int code = 0;
-	for (struct slice row = {0}; size < page->limit && json_step(rows, &row);)
-		ids[size++] = (uint64_t)cell_number(row, 0);
-	bool together = run->action->is_independent ||
-	                (run->action->ends && size > 1 && none_is_awaited(run->context, page, ids[size - 1]));
-	run->next_match = 0;
-	for (size_t i = 0; i < size && together; i++)
-		sent[i] = send_action(run, ids[i]);
-	for (size_t i = 0; i < size; i++) {
-		page->after_id = ids[i];
-		if (code == 0)
-			code = await_match(run, ids[i], together ? sent[i] : send_action(run, ids[i]));
-		else if (together)
-			client_abandon(sent[i]);
-	}
-	return code;
-}
-
-static int act_in_order(struct run *run, enum action_pass pass)
-{
-	struct instance_filter page = action_filter_of_pass(&run->filter, pass);
-	int code = 0;
-	page.form = LIST_OLDEST_FIRST;
-	page.limit = run->action->is_independent ? INDEPENDENT_PAGE_SIZE : PAGE_SIZE;
-	for (bool more = run->total > 0; more && code == 0;) {
-		struct reply reply;
-		if ((code = ask_instances(run->context, &page, "id", &reply)) != 0)
-			break;
-		more = json_count(reply.payload) != 0;
-		code = more ? act_on_page(run, &page, reply.payload) : 0;
-		reply_finish(&reply);
-	}
-	return code;
 }
 
 static int act_on_pages(struct run *run)
 {
+	struct bulk_run bulk = {.action = run->action,
+	                        .options = run->options,
+	                        .filter = run->filter,
+	                        .pass = run->first_pass,
+	                        .page_size = run->action->is_independent ? INDEPENDENT_PAGE_SIZE : PAGE_SIZE,
+	                        .left = UINT64_MAX,
+	                        .report = print_outcome,
+	                        .context = run};
 	run->reported = client_clock(run->context->client);
-	int code = 0;
-	for (enum action_pass pass = run->first_pass; pass <= PASS_REST && code == 0; pass++)
-		code = act_in_order(run, pass);
+	bulk_run_begin(&bulk, bulk.page_size);
+	int code = run->total > 0 && try_operation(run->context, &bulk.operation) != 0 ? EXIT_FAILED : EXIT_DONE;
+	clear_progress(run);
+	if (code != EXIT_DONE)
+		code = report(run->context);
+	bulk_run_finish(&bulk);
 	clear_progress(run);
 	fprintf(stderr, "%s %" PRIu64 " of %" PRIu64 " %sworkflows", run->action->past, run->done, run->total,
 	        run->state);
