@@ -109,9 +109,7 @@ static void reply_registered(struct exchange *exchange, struct slice payload, st
 	}
 	JSON_EACH (volume, volumes) {
 		if (json_is(json_get(volume, "change"), "left"))
-			buffer_format(&warnings,
-			              "warning: job %s leaves its volume %s behind, with its data; over HTTP, `strict` "
-			              "refuses only routes\n",
+			buffer_format(&warnings, "warning: job %s leaves its volume %s behind, with its data\n",
 			              json_keep(&exchange->arena, json_get(volume, "job")),
 			              json_keep(&exchange->arena, json_get(volume, "name")));
 	}
@@ -127,7 +125,7 @@ static void registered(struct exchange *exchange, const Clusterd__Wire__Response
 	reply_registered(exchange, payload, SLICE(""));
 }
 
-/* Only clusterctl refuses such a change, because it asks the nodes whether a volume has been written. */
+/* The leader has refused the change unless each such volume is unwritten or abandoned. */
 static void registered_strict(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
 {
 	(void)response;
