@@ -119,3 +119,38 @@ def outputs(call: clusterd.Call) -> tuple[clusterd.File, clusterd.Directory, "cl
     file = call.output_file("a")
     print(call.output_file("a") + 1)  # wrong
     return file, call.output_directory("b"), file, file if isinstance(file, str) else file["name"]
+
+
+paid = clusterd.EventType("order.paid", Order)
+approve = clusterd.SignalType("approve", bool)
+note = clusterd.SignalType("note", str | None)
+
+
+@worker.workflow(on=[paid, "order.free"])
+async def handles(ctx: clusterd.Context, value: Order) -> tuple[Order, list[bool], str | None, str]:
+    await ctx.emit(paid, value)
+    await ctx.send(1, note, None)
+    await ctx.emit(paid, value.id)  # wrong
+    await ctx.emit(approve, True)  # wrong
+    await ctx.send(1, approve, "yes")  # wrong
+    await ctx.start(handles, value).signal(approve, None)  # wrong
+    await ctx.signal(paid)  # wrong
+    await ctx.link(paid)  # wrong
+    print((await ctx.event(paid)).total)  # wrong
+    print((await ctx.signal(note)).upper())  # wrong
+    return await ctx.event(paid), await ctx.signals(approve, max=2), await ctx.signal(note), await ctx.link(approve)
+
+
+async def senders(client: clusterd.Client, other: clusterd.AsyncClient, order: Order) -> None:
+    client.emit(paid, order)
+    client.emit("any")
+    await other.signal(1, approve, True)
+    await other.signal(1, "any", order)
+    client.start(handles, order, key="a", signal=approve(True))
+    client.emit(paid, {"id": "a"})  # wrong
+    client.signal(1, approve, 1)  # wrong
+    await other.emit(paid, 5)  # wrong
+    await other.signal(1, approve, "yes")  # wrong
+    client.start(handles, order, key="a", signal=approve("yes"))  # wrong
+    Simulation().signal(approve, "yes")  # wrong
+    worker.workflow(on=approve)  # wrong

@@ -1,11 +1,14 @@
 // Compiled, never run. tsc fails if it accepts a line after @ts-expect-error, or refuses any other.
 import {
   Client,
+  eventType,
   registerConverter,
+  signalType,
   Worker,
   type Call,
   type Context,
   type DirectoryValue,
+  type FailedInstance,
   type FileValue,
 } from "clusterd";
 import { TestCluster } from "clusterd/testing";
@@ -128,4 +131,36 @@ export function outputs(call: Call, paths: string[]) {
 export async function declaredOutputs(call: Call): Promise<[FileValue, DirectoryValue, FileValue | string, number]> {
   const [file, directory] = [await call.outputFile("a"), await call.outputDirectory("b")];
   return [file, directory, file, typeof file === "string" ? file.length : file.size];
+}
+
+type Order = { id: string; at: Date };
+const [paid, approve, done] = [eventType<Order>("order.paid"), signalType<boolean>("approve"), signalType("done")];
+
+export async function handles(ctx: Context, order: Order): Promise<[Order, boolean[], string]> {
+  const ship = worker.workflow("Ship", async (_, { value }: { value: Order }) => value.id, { on: [paid, "other"] });
+  worker.task("Note", ({ key }: { key: string }) => key, { on: paid });
+  worker.task("Alert", ({ args }: FailedInstance<{ cents: number }>) => args?.cents.toFixed());
+  await Promise.all([client.emit(paid, order), client.signal(1, done), ctx.send(1, approve, true, { key: 1 })]);
+  await client.signalWithStart(ship, { value: order }, { key: "a", signal: approve, value: true });
+  // @ts-expect-error: the event has another value
+  worker.workflow("Wrong", async (_, { value }: { value: number }) => value, { on: paid });
+  // @ts-expect-error: the same holds for a task
+  worker.task("Wrong", ({ value }: { value: number }) => value, { on: [paid] });
+  // @ts-expect-error: a signal starts nothing
+  worker.task("Wrong", () => 1, { on: approve });
+  // @ts-expect-error: a member is missing
+  await client.emit(paid, { id: "a" });
+  // @ts-expect-error: the value is missing
+  await ctx.emit(paid);
+  // @ts-expect-error: the value is a Boolean
+  await client.signal(1, approve, "yes");
+  // @ts-expect-error: the same holds for a child
+  await ctx.start(ping).signal(approve, "yes");
+  // @ts-expect-error: and for a start
+  await client.signalWithStart(ship, { value: order }, { key: "a", signal: approve, value: "yes" });
+  // @ts-expect-error: an event is not a signal
+  await ctx.signal(paid);
+  // @ts-expect-error: an order has no such member
+  void (await ctx.event(paid)).total;
+  return [await ctx.event(paid), await ctx.signals(approve, { max: 2 }), await ctx.link(approve)];
 }

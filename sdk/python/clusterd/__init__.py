@@ -13,6 +13,7 @@ from .errors import (
     APIError, DefinitionWarning, Error, NondeterminismError, NonRetryableError, ReplayError, RequestError,
     RetryableError, StepError, UnavailableError, UnreadableValueError, WorkflowError,
 )
+from .handles import EventType, SignalType
 from .lease import Lease
 from .lock import Lock
 from .middleware import ClientCall, Failure, Middleware
@@ -39,6 +40,7 @@ __all__ = [
     "Directory",
     "Entry",
     "Error",
+    "EventType",
     "Failure",
     "File",
     "Key",
@@ -56,6 +58,7 @@ __all__ = [
     "RetryableError",
     "Schedule",
     "Signal",
+    "SignalType",
     "Start",
     "StepError",
     "Stream",

@@ -146,6 +146,11 @@ class Capture:
         if self.assigned:  # Another function may have copied such a variable before that was known.
             self._copy_all(call)
 
+    def copied_arguments(self) -> tuple[Any, ...]:
+        """The arguments that were given to `ctx.run`, for one attempt."""
+        given = self.call.args[-self.arguments:] if self.arguments else ()  # type: ignore[attr-defined]
+        return tuple(_copy_containers(given, {}))
+
     def _copy_all(self, call: Any) -> None:
         """A list of pending cells instead of recursion allows a chain of functions of any length."""
         self._copies = {key: cell for key, (_, cell) in self.assigned.items()} if self.assigned else {}

@@ -17,6 +17,7 @@ from .child_options import ChildOptions, child_members
 from .closures import Capture
 from .definitions import Arguments, Target, Task, signal_type, target_of
 from .events import SIGNAL_PREFIX, Emitted, checked_event, event_members
+from .handles import NO_VALUE, EventType, SignalType, hint_for, signal_name
 from .loop import dismiss, end_of, pass_on
 from .operations import Child, Pending, Wait, ask, message
 from .refusals import refuses
@@ -333,6 +334,9 @@ class Context:
         return self._issue("sleep", "sleep", until_ms=max(timestamp(time), 1))
 
     @overload
+    def signal[T](self, name: SignalType[T], *, key: Any = ..., timeout: Seconds | None = ...) -> Pending[T]: ...
+
+    @overload
     def signal[T](self, name: str, type: type[T], *, key: Any = ..., timeout: Seconds | None = ...) -> Pending[T]: ...
 
     @overload
@@ -343,11 +347,11 @@ class Context:
     def signal(self, name: str, type: object = ..., *, key: Any = ..., timeout: Seconds | None = ...) -> Pending[Any]:
         ...  # A type checker does not take Optional[int], int | None or Literal["a"] for a type[T].
 
-    def signal(self, name: str, type: Any = Any, *, key: Any = None, timeout: Seconds | None = None) -> Any:
+    def signal(self, name: Any, type: Any = Any, *, key: Any = None, timeout: Seconds | None = None) -> Any:
         """Waits for the next signal. A wait that is cancelled or times out consumes none.
 
         Args:
-            name: The name of the signal.
+            name: The name of the signal, or a SignalType, which also has the `type`.
             type: The type to convert its value to. Default: plain JSON. While the wait is open, the cluster refuses a
                 signal of another JSON type. Any other that does not fit is reported as unhandled, and the wait goes on.
             key: Take only a signal that was sent with this key.
@@ -356,11 +360,17 @@ class Context:
         Returns:
             An operation that gives the value. It raises TimeoutError after `timeout`.
         """
+        name, type = signal_name(name), hint_for(name, type)
         members = {"key": to_json(key), "timeout_ms": optional_ms(timeout), **self._type_members(type)}
         return self._issue("signal", name, type, **members)
 
     def _type_members(self, hint: Any) -> dict[str, Any]:
         return {} if hint is Any else {"value_type": describe_hint(hint)[:256], "accepts": signal_type(hint)}
+
+    @overload
+    def signals[T](
+        self, name: SignalType[T], *, max: int, within: Seconds | None = ..., key: Any = ...
+    ) -> Pending[list[T]]: ...
 
     @overload
     def signals[T](
@@ -372,7 +382,7 @@ class Context:
         self, name: str, type: object = ..., *, max: int, within: Seconds | None = ..., key: Any = ...
     ) -> Pending[list[Any]]: ...
 
-    def signals(self, name: str, type: Any = Any, *, max: int, within: Seconds | None = None, key: Any = None) -> Any:
+    def signals(self, name: Any, type: Any = Any, *, max: int, within: Seconds | None = None, key: Any = None) -> Any:
         """Takes a batch of signals in one operation. The other arguments are as for `signal`.
 
         Args:
@@ -383,8 +393,12 @@ class Context:
             An operation that gives the values, oldest first. The list may be empty. A value that does not fit `type`
             is left out, and is reported as unhandled.
         """
+        name, type = signal_name(name), hint_for(name, type)
         members = {"key": to_json(key), "timeout_ms": optional_ms(within), **self._type_members(type)}
         return self._issue("signal", name, type, batch_max=max or 0, **members)
+
+    @overload
+    def event[T](self, name: EventType[T], *, key: Any = ..., timeout: Seconds | None = ...) -> Pending[T]: ...
 
     @overload
     def event[T](self, name: str, type: type[T], *, key: Any = ..., timeout: Seconds | None = ...) -> Pending[T]: ...
@@ -394,18 +408,19 @@ class Context:
         self, name: str, type: object = ..., *, key: Any = ..., timeout: Seconds | None = ...
     ) -> Pending[Any]: ...
 
-    def event(self, name: str, type: Any = Any, *, key: Any = None, timeout: Seconds | None = None) -> Any:
+    def event(self, name: Any, type: Any = Any, *, key: Any = None, timeout: Seconds | None = None) -> Any:
         """Waits for the next event with this name and key. From its first such wait on, the instance keeps them.
 
         The arguments are as for `signal`. A value that does not fit `type` is reported, and the wait goes on.
         The operation raises StepError if the instance had no room to keep an earlier event.
         """
         members = {"key": to_json(key), "timeout_ms": optional_ms(timeout)}
-        return self._issue("signal", SIGNAL_PREFIX + checked_event(name), type, **members)
+        return self._issue("signal", SIGNAL_PREFIX + checked_event(name), hint_for(name, type), **members)
 
-    def emit(self, name: str, value: Any = None, *, key: Any = None) -> Pending[Emitted]:
+    def emit[T](self, name: str | EventType[T], value: T = NO_VALUE, *, key: Any = None) -> Pending[Emitted]:
         """Emits an event exactly once, as Client.emit does. The operation raises StepError if it is refused."""
-        signal = SIGNAL_PREFIX + checked_event(name)
+        name = checked_event(name)
+        signal = SIGNAL_PREFIX + name
         members = event_members(name, value, key, refuses(self._execution, "send", signal))
         return self._issue("send", signal, Emitted, **members)
 
@@ -460,9 +475,9 @@ class Context:
             self._execution.invoked[target.name] = target.definition
         return {"instance_key": key_for_start(instance), "workflow": target.name, **target.arguments.members("args")}
 
-    def send(
-        self, instance: Instance, name: str, value: Any = None, *, key: Any = None, start: Start | None = None,
-        redeliver: bool = False,
+    def send[T](
+        self, instance: Instance, name: str | SignalType[T], value: T = NO_VALUE, *, key: Any = None,
+        start: Start | None = None, redeliver: bool = False,
     ) -> Pending[None]:
         """Sends a signal to the instance with this id or Key, exactly once. `value` and `key` are as for Client.signal.
 
@@ -475,6 +490,7 @@ class Context:
         """
         if redeliver and start is None:
             raise TypeError("redeliver needs `start`, which says what to start")
+        name = signal_name(name)
         members = {**self._address(instance, start, "send", name), **message(self._execution, "send", name, value)}
         return self._issue("send", name, **members, key=to_json(key), redeliver=bool(redeliver) or None)
 
@@ -579,7 +595,7 @@ class Context:
         self._execution.check_caller()
         self._execution.tell("label", {"name": name, "value": value})
 
-    def link(self, name: str, *, ttl: Seconds | None = None, key: Any = None) -> Pending[str]:
+    def link(self, name: str | SignalType[Any], *, ttl: Seconds | None = None, key: Any = None) -> Pending[str]:
         """Makes a URL with which anybody can send this instance the signal `name`, by a POST without a token.
 
         Args:
@@ -589,6 +605,7 @@ class Context:
         Returns:
             An operation that gives the URL, which is the same in every replay.
         """
+        name = signal_name(name)
         if not isinstance(name, str) or not 1 <= len(name.encode()) <= 256:
             raise ValueError(f"the name of a signal must be text of 1 to 256 bytes, but is {name!r:.300}")
         members = link_members(ttl, name, key)

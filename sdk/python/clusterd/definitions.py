@@ -21,6 +21,7 @@ from .annotations import hints_of, signature_of
 from .converters import converter_for
 from .directories import Directory
 from .files import File, is_file_mode
+from .handles import hint_for
 from .logs import warn
 from .loop import in_workflow
 from .middleware import Middleware
@@ -38,6 +39,7 @@ PLAIN_FILE = {"record": [
 Parameter = inspect.Parameter
 
 _of_methods: weakref.WeakValueDictionary[Any, Definition] = weakref.WeakValueDictionary()  # They take no attributes.
+declared_last: dict[str, Definition] = {}  # A Simulation without a worker finds subscribers and handlers here.
 
 
 class Task[**P, R](Protocol):
@@ -122,6 +124,10 @@ class Definition:
         for each in self.parameters:
             if each.default is None and each.name in hints:
                 hints[each.name] = typing.Optional[hints[each.name]]
+        for event in self.settings.get("events", ()):  # A type checker cannot compare a handle with a parameter.
+            taken = values.alternatives(hints.get("value", Any))
+            if Any not in taken and any(each not in taken for each in values.alternatives(hint_for(event, Any))):
+                raise TypeError(f"the parameter value of {self.name} must have the type of the event {event.name}")
         return hints
 
     @functools.cached_property
@@ -174,7 +180,7 @@ class Definition:
             parameter, _, path = str(limit_by).partition(".")
             if fault := _path_fault(self.hints.get(parameter, Any), path, not self.is_open):
                 raise TypeError(f"limit_by of {self.name} cannot be {limit_by!r}: {fault}")
-        settings = {name: value for name, value in self.settings.items() if name not in ("pinned", "move")}
+        settings = {name: value for name, value in self.settings.items() if name not in ("pinned", "move", "events")}
         for name in "schedule", "flow", "on_failure", "on":
             if name in settings:
                 declared[name] = settings.pop(name)
@@ -222,6 +228,7 @@ def guarded(function: Any) -> Any:
 
 def attach(definition: Definition) -> None:
     """Lets `definition_of` find a definition by its function."""
+    declared_last[definition.name] = definition
     if inspect.ismethod(definition.function):
         _of_methods[definition.function] = definition
     with contextlib.suppress(AttributeError):

@@ -3,6 +3,7 @@
 import re
 from typing import Any, Callable, NamedTuple
 
+from .handles import EventType
 from .sending import always, pack, pack_arguments
 from .writing import to_json
 
@@ -16,7 +17,8 @@ class Emitted(NamedTuple):
     woken: int
 
 
-def checked_event(name: str) -> str:
+def checked_event(event: str | EventType[Any]) -> str:
+    name = event.name if isinstance(event, EventType) else event
     if not isinstance(name, str) or not re.fullmatch(r"[\w./:-]{1,128}", name, re.ASCII):
         raise ValueError(f"the name of an event must have 1 to 128 letters, digits and _ - . / :, but is {name!r:.200}")
     return name

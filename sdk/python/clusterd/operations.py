@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Coroutine, Generator, Mapping, NoReturn
 
 from .asyncio_private import GATHER, is_relay
 from .closures import Capture
+from .handles import NO_VALUE, SignalType, signal_name
 from .json_text import encode_value
 from .loop import Future, Task
 from .refusals import refuses
@@ -196,12 +197,13 @@ class Child[T](Pending[T]):
         self.task = asyncio.current_task()
         return super().__await__()
 
-    def signal(self, name: str, value: Any = None, *, key: Any = None) -> Pending[None]:
+    def signal[V](self, name: str | SignalType[V], value: V = NO_VALUE, *, key: Any = None) -> Pending[None]:
         """Sends the child a signal, with a `value` and a `key` as for Client.signal.
 
         Returns:
             An operation that ends when the signal is stored, or raises StepError if the child has finished.
         """
+        name = signal_name(name)
         members = {"child": self.ref, **message(self._execution, "send", name, value), "key": to_json(key)}
         return self._execution.issue("send", name, members)  # type: ignore[return-value]
 

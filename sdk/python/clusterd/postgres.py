@@ -23,6 +23,7 @@ from .clients.base import as_text, once, pass_on_warning
 from .coding import Codec, Coder
 from .django_connections import obeying_rollback
 from .errors import APIError, Error, NonRetryableError, is_absent
+from .handles import NO_VALUE, EventType, SignalType
 from .json_text import encode, encode_value, parse_json
 from .logs import log
 from .middleware import Middleware, around_client, checked
@@ -623,10 +624,10 @@ class Outbox[T]:
         """Takes the arguments of Client.start. Give the instance a `key` to find it later."""
         return self._write(lambda client: client.start(workflow, *args, **options))
 
-    def signal(self, instance: Instance, name: str, value: Any = None, *, key: Any = None) -> T:
+    def signal[V](self, instance: Instance, name: str | SignalType[V], value: V = NO_VALUE, *, key: Any = None) -> T:
         """Takes the arguments of Client.signal."""
         return self._write(lambda client: client.signal(instance, name, value, key=key))
 
-    def emit(self, name: str, value: Any = None, *, key: Any = None) -> T:
+    def emit[V](self, name: str | EventType[V], value: V = NO_VALUE, *, key: Any = None) -> T:
         """Takes the arguments of Client.emit."""
         return self._write(lambda client: client.emit(name, value, key=key))

@@ -1,15 +1,16 @@
 """The options of a workflow or task that say when it starts, and what its failure starts."""
 
-from typing import Any, Callable, Literal, Sequence, TypedDict
+from typing import Any, Callable, Iterable, Literal, Sequence, TypedDict
 
 from .definitions import definition_of
 from .events import checked_event
+from .handles import EventType
 from .transport import Seconds, milliseconds
 
 
 class Triggers(TypedDict, total=False):
     on_failure: str | Callable[..., Any] | None
-    on: str | Sequence[str] | None
+    on: str | EventType[Any] | Sequence[str | EventType[Any]] | None
 
 
 class StartRules(Triggers, total=False):
@@ -24,8 +25,9 @@ class StartRules(Triggers, total=False):
 def trigger_members(on_failure: Any = None, on: Any = None) -> dict[str, Any]:
     if on_failure is not None and not isinstance(on_failure, str):
         on_failure = definition_of(on_failure, "workflow").name
-    events = [on] if isinstance(on, str) else on or ()
-    return {"on_failure": on_failure, "on": [checked_event(each) for each in events] or None}
+    events = list(on or ()) if isinstance(on, Iterable | None) and not isinstance(on, str) else [on]
+    handles = [each for each in events if isinstance(each, EventType)]
+    return {"on_failure": on_failure, "on": [checked_event(each) for each in events] or None, "events": handles or None}
 
 
 def rule_members(rules: StartRules) -> dict[str, Any]:

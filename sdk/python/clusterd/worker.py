@@ -172,7 +172,7 @@ class Worker:
             when_busy: While an instance has not finished, "skip" a start, or let it "replace" that instance.
             on_failure: A workflow or task that each failure starts. It gets those of the arguments `instance`,
                 `workflow`, `key`, `args` and `error` for which it has parameters.
-            on: The names of events that start it. It gets `event`, `key` and `value` in the same way.
+            on: The names or EventTypes of events that start it. It gets `event`, `key` and `value` in the same way.
 
         Raises:
             TypeError: The function is not async, or has parameters without names.
@@ -242,7 +242,7 @@ class Worker:
         triggers = trigger_members(settings.pop("on_failure", None), settings.pop("on", None))
         known = inspect.signature(_step_settings).parameters
         if unknown := [each for each in settings if each not in known]:
-            names = ", ".join(["name", "schedule", *known, *triggers])
+            names = ", ".join(["name", "schedule", *known, "on_failure", "on"])
             raise TypeError(f"a task has no setting {unknown[0]!r}; it takes {names}")
         return self._decorate("task", target, name, {**_step_settings(**settings), **_scheduled(schedule), **triggers})
 

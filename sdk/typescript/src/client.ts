@@ -13,6 +13,8 @@ import { follow } from "./follow.js";
 import { Jobs, type JobChange } from "./jobs.js";
 import { listedEntry, precondition, readEntry, type StoredKey } from "./keys.js";
 import { withLock, type Lock, type LockOptions } from "./lock.js";
+import { signalName } from "./message-types.js";
+import type { EventName, EventType, Sent, SignalName, SignalType } from "./message-types.js";
 import { checkMiddleware, through, type ClientCall, type Middleware } from "./middleware.js";
 import {
   checkFilter,
@@ -39,7 +41,7 @@ import type {
   StartOptions,
   WaitOptions,
 } from "./options.js";
-import { bodyOf, membersOf, split } from "./packed.js";
+import { bodyOf, packSchedule, withArguments } from "./packed.js";
 import type {
   CallRecord,
   Chunk,
@@ -56,7 +58,7 @@ import { checkCall, checkMethods } from "./signatures.js";
 import { steadyNow } from "./timers.js";
 import { Transfers } from "./transfers.js";
 import { route, Transport, withQuery, type Request } from "./transport.js";
-import { encode, pack, unpack, type Json, type Packed } from "./values.js";
+import { encode, pack, unpack, type Json } from "./values.js";
 import { limitsOf, Waits, type Limits } from "./waits.js";
 
 export interface ClientOptions {
@@ -92,17 +94,6 @@ function showWarning<T>(response: T): T {
   const { warning } = Object(response) as { warning?: string };
   if (warning) console.error(`warning: ${warning}`);
   return response;
-}
-
-/** A schedule stores no types. */
-function packSchedule(members: object): string {
-  const [json, types] = split(pack(members, "the arguments"));
-  if (types) throw new TypeError("the arguments of a schedule must be plain JSON; give a Date or a Buffer as a string");
-  return json;
-}
-
-function withArguments(args: unknown, value: Packed): string {
-  return `{${membersOf("args", pack(args ?? {}, "the arguments"))},${membersOf("value", value)}}`;
 }
 
 /**
@@ -244,15 +235,15 @@ export class Client extends Transfers {
    * Sends a signal to the unfinished instance with `options.key`. If there is none, it starts one with `args` first.
    * @returns The id of the instance, and whether it is new.
    */
-  signalWithStart<Args>(
+  signalWithStart<Args, Value = unknown>(
     workflow: Workflow<Args>,
     args: NoInfer<Args>,
-    options: SignalWithStartOptions,
+    options: SignalWithStartOptions<Value>,
   ): Promise<{ id: number; started: boolean }>;
-  signalWithStart(
+  signalWithStart<Value = unknown>(
     workflow: string,
     args: object,
-    options: SignalWithStartOptions,
+    options: SignalWithStartOptions<Value>,
   ): Promise<{ id: number; started: boolean }>;
   async signalWithStart(workflow: string | Workflow<never>, args: unknown, options: SignalWithStartOptions) {
     const query = {
@@ -260,9 +251,10 @@ export class Client extends Transfers {
       signal_key: signalKey(options.signalKey),
       redeliver: options.redeliver ? "true" : undefined,
     };
-    const path = withQuery(route`/v1/workflows/${nameOf(workflow)}/signals/${options.signal}`, query);
+    const name = signalName(options.signal);
+    const path = withQuery(route`/v1/workflows/${nameOf(workflow)}/signals/${name}`, query);
     const body = withArguments(args, pack(options.value, "the signal"));
-    return this.#signal<{ id: number; started: boolean }>(options.signal, { path, body }, options.idempotencyKey);
+    return this.#signal<{ id: number; started: boolean }>(name, { path, body }, options.idempotencyKey);
   }
 
   #signal<T>(
@@ -395,7 +387,10 @@ export class Client extends Transfers {
    * Sends a signal. It is kept until the workflow waits for it.
    * @throws ApiError "conflict" if the instance has finished.
    */
-  async signal(instance: InstanceId, name: string, value: unknown = null, options: SignalOptions = {}): Promise<void> {
+  signal<Value>(instance: InstanceId, signal: SignalType<Value>, ...rest: Sent<Value, SignalOptions>): Promise<void>;
+  signal(instance: InstanceId, name: string, value?: unknown, options?: SignalOptions): Promise<void>;
+  async signal(instance: InstanceId, signal: SignalName, value: unknown = null, options: SignalOptions = {}) {
+    const name = signalName(signal);
     const [body, form] = bodyOf("value", pack(value, "the signal"));
     const query = { key: signalKey(options.key), ...form };
     const path = withQuery(route`/v1/instances/${idOf(instance)}/signals/${name}`, query);
@@ -403,8 +398,11 @@ export class Client extends Transfers {
   }
 
   /** Starts every workflow that declares this event with `on`, and wakes every open wait with its name and key, atomically. */
-  async emit(name: string, value: unknown = null, options: SignalOptions = {}): Promise<Emitted> {
-    const request = { path: route`/v1/events/${checkEvent(name)}`, body: `{${eventMembers(value, options.key)}}` };
+  emit<Value>(event: EventType<Value>, ...rest: Sent<Value, SignalOptions>): Promise<Emitted>;
+  emit(name: string, value?: unknown, options?: SignalOptions): Promise<Emitted>;
+  async emit(event: EventName, value: unknown = null, options: SignalOptions = {}): Promise<Emitted> {
+    const name = checkEvent(event);
+    const request = { path: route`/v1/events/${name}`, body: `{${eventMembers(value, options.key)}}` };
     return this.#signal(name, request, options.idempotencyKey, "emit");
   }
 
@@ -465,7 +463,7 @@ export class Client extends Transfers {
   }
 
   /** Returns a URL with which a browser reads the state, published values and streams of an instance, or else sends it `signal`. */
-  async link(instance: InstanceId, options: LinkOptions & { signal?: string } = {}): Promise<string> {
+  async link(instance: InstanceId, options: LinkOptions & { signal?: SignalName } = {}): Promise<string> {
     checkOptions("link()", options, ["ttlMs", "signal", "key"]);
     const path = route`/v1/instances/${idOf(instance)}/links`;
     return (await this.#post<{ url: string }>(path, linkMembers(options.signal, options))).url;

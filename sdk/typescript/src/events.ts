@@ -1,4 +1,5 @@
 // What the client and the context share about events. A wait for an event is a wait for a signal with a reserved name.
+import type { EventName } from "./message-types.js";
 import { membersOf, split } from "./packed.js";
 import { pack, packBare } from "./values.js";
 
@@ -10,7 +11,8 @@ export interface Emitted {
   woken: number;
 }
 
-export function checkEvent(name: string): string {
+export function checkEvent(event: EventName): string {
+  const name = typeof event === "object" && event?.kind === "event" ? event.name : event;
   if (typeof name === "string" && /^[\w./:-]{1,128}$/.test(name)) return name;
   throw new TypeError(
     `the name of an event must have 1 to 128 letters, digits and _ - . / :, but is ${JSON.stringify(name)}`,

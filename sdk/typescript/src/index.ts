@@ -37,6 +37,8 @@ export type { RpcOptions, Store, StoreOptions } from "./extensions.js";
 export type { JobChange, JobId, Jobs } from "./jobs.js";
 export type { Lease, LeaseOptions } from "./lease.js";
 export type { Lock, LockOptions } from "./lock.js";
+export { eventType, signalType } from "./message-types.js";
+export type { EventType, SignalType } from "./message-types.js";
 export type { ClientCall, Failure, Middleware, Proceed } from "./middleware.js";
 export type {
   InstanceId,

@@ -1,5 +1,6 @@
 // The options of the client's methods, and how they are written in a request.
 import { checkOptions, nameOf, wholeNumber, type Workflow } from "./definitions.js";
+import { signalName, type SignalName, type SignalType } from "./message-types.js";
 import { FILTERS, START_SETTINGS, warnOnce } from "./signatures.js";
 import { duration, type Query } from "./transport.js";
 import { encode } from "./values.js";
@@ -91,12 +92,12 @@ export interface SignalOptions {
   idempotencyKey?: string;
 }
 
-export interface SignalWithStartOptions extends Omit<StartOptions, "reuseKey"> {
+export interface SignalWithStartOptions<Value = unknown> extends Omit<StartOptions, "reuseKey"> {
   /** The key of the instance. */
   key: string;
-  /** The name of the signal. */
-  signal: string;
-  value?: unknown;
+  /** The name or the handle of the signal. */
+  signal: string | SignalType<Value>;
+  value?: NoInfer<Value>;
   /** Selects the wait with this key in the workflow. */
   signalKey?: unknown;
   /** If the instance ends before it has received the signal, a new one gets it, once. */
@@ -228,8 +229,8 @@ export function scheduleMembers(schedule: string | Schedule): object {
 }
 
 /** The body that asks for a link, which sends `signal` if there is one. */
-export function linkMembers(signal: string | undefined, { ttlMs, key }: LinkOptions): object {
-  return { signal, key, ttl: optionalDuration("ttlMs", ttlMs) };
+export function linkMembers(signal: SignalName | undefined, { ttlMs, key }: LinkOptions): object {
+  return { signal: signal && signalName(signal), key, ttl: optionalDuration("ttlMs", ttlMs) };
 }
 
 export function idempotency(key: string | undefined): Record<string, string> {

@@ -1,5 +1,5 @@
 // Puts a packed value into messages and requests, and takes it out of them.
-import { decode, encodePlain, unpack, type Packed } from "./values.js";
+import { decode, encodePlain, pack, unpack, type Packed } from "./values.js";
 
 type Name = "args" | "value" | "output" | "result";
 
@@ -38,4 +38,16 @@ export function packedIn(message: object, name: Name): Packed {
 /** The body of a start or a signal, and the query parameters that go with it. */
 export function bodyOf(name: Name, packed: Packed): [body: string, query: { [ENVELOPE]?: string }] {
   return packed.includes("\n") ? [`{${membersOf(name, packed)}}`, { [ENVELOPE]: "true" }] : [packed, {}];
+}
+
+/** A schedule stores no types. */
+export function packSchedule(members: object): string {
+  const [json, types] = split(pack(members, "the arguments"));
+  if (types) throw new TypeError("the arguments of a schedule must be plain JSON; give a Date or a Buffer as a string");
+  return json;
+}
+
+/** The body of a start with a signal or a request. */
+export function withArguments(args: unknown, value: Packed): string {
+  return `{${membersOf("args", pack(args ?? {}, "the arguments"))},${membersOf("value", value)}}`;
 }

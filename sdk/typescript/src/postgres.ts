@@ -8,6 +8,7 @@ import { Client } from "./client.js";
 import { Coder, type Codec } from "./coding.js";
 import type { Arguments, Workflow } from "./definitions.js";
 import { ApiError, ClusterdError, isAbsent, NonRetryableError } from "./errors.js";
+import type { EventName, EventType, Sent, SignalName, SignalType } from "./message-types.js";
 import type { Middleware } from "./middleware.js";
 import { idempotency } from "./options.js";
 import type { InstanceId, SignalWithStartOptions, StartOptions } from "./options.js";
@@ -534,18 +535,26 @@ export class Outbox {
     await this.#recorder.start(workflow as string, args as object, options);
   }
 
-  signal(instance: InstanceId, name: string, value?: unknown, options?: { key?: unknown }): Promise<void> {
-    return this.#recorder.signal(instance, name, value, options);
+  signal<Value>(
+    instance: InstanceId,
+    signal: SignalType<Value>,
+    ...rest: Sent<Value, { key?: unknown }>
+  ): Promise<void>;
+  signal(instance: InstanceId, name: string, value?: unknown, options?: { key?: unknown }): Promise<void>;
+  signal(instance: InstanceId, name: SignalName, value?: unknown, options?: { key?: unknown }): Promise<void> {
+    return this.#recorder.signal(instance, name as string, value, options);
   }
 
-  async emit(name: string, value?: unknown, options?: { key?: unknown }): Promise<void> {
-    await this.#recorder.emit(name, value, options);
+  emit<Value>(event: EventType<Value>, ...rest: Sent<Value, { key?: unknown }>): Promise<void>;
+  emit(name: string, value?: unknown, options?: { key?: unknown }): Promise<void>;
+  async emit(name: EventName, value?: unknown, options?: { key?: unknown }): Promise<void> {
+    await this.#recorder.emit(name as string, value, options);
   }
 
-  async signalWithStart<Args = object>(
+  async signalWithStart<Args = object, Value = unknown>(
     workflow: Workflow<Args> | string,
     args: NoInfer<Args>,
-    options: Omit<SignalWithStartOptions, "idempotencyKey">,
+    options: Omit<SignalWithStartOptions<Value>, "idempotencyKey">,
   ): Promise<void> {
     await this.#recorder.signalWithStart(workflow as string, args as object, options);
   }

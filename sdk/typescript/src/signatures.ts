@@ -34,6 +34,7 @@ type Signature = number | readonly [count: number, ...options: string[]];
 export const SIGNATURES = {
   "": {
     currentCall: 0, registerConverter: 2, durable: 3, tracing: 1, startNode: [1, "program", "args", "codec"],
+    eventType: 1, signalType: 1,
     crashTest: [4, ...SIMULATION, "reset", "observe", "check", "cancel", "ends", "only", "scenario"],
   },
   new: {

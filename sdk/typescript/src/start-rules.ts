@@ -1,25 +1,30 @@
 // The options of a workflow or task that say when it starts, and what its failure starts.
 import { nameOf, wholeNumber, type Schema, type Workflow } from "./definitions.js";
 import { checkEvent } from "./events.js";
+import type { EventName } from "./message-types.js";
 
 export const TRIGGERS = ["onFailure", "on"];
 export const FLOW_CONTROL = ["limitBy", "concurrency", "rate", "debounceMs", "debounceMaxMs", "whenBusy"];
 
 /** The arguments of the workflow or task that `onFailure` names. */
-export interface FailedInstance {
+export interface FailedInstance<Args = Record<string, unknown>> {
   instance: number;
   workflow: string;
   key: string | null;
   /** They are plain JSON, or null if they are encrypted or too large. */
-  args: Record<string, unknown> | null;
+  args: Args | null;
   error: string;
 }
 
-export interface Triggers {
+/** An event whose value fits these arguments. */
+type EventFor<Args> = EventName &
+  (string | { readonly types?: (value: never) => "value" extends keyof Args ? Args["value"] : unknown });
+
+export interface Triggers<Args = unknown> {
   /** A workflow or task that each failure starts, with a FailedInstance as its arguments. */
   onFailure?: string | Workflow<never>;
-  /** The names of events that start it, with the arguments `event`, `key` and `value`. */
-  on?: string | readonly string[];
+  /** The names or handles of events that start it, with the arguments `event`, `key` and `value`. */
+  on?: EventFor<NoInfer<Args>> | readonly EventFor<NoInfer<Args>>[];
 }
 
 export interface FlowControl {
@@ -75,7 +80,7 @@ export function selectingArguments(schema: Schema | undefined): Schema | undefin
   return { "~standard": { version: 1, validate: (args) => schema["~standard"].validate(select(args)) } };
 }
 
-export function triggerMembers({ onFailure, on }: Triggers): object {
+export function triggerMembers({ onFailure, on }: Triggers): { on_failure?: string; on?: string[] } {
   return {
     on_failure: onFailure === undefined ? undefined : nameOf(onFailure),
     on: on === undefined ? undefined : [on].flat().map(checkEvent),

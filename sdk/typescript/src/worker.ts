@@ -78,7 +78,7 @@ export interface ProcessOptions {
   parameters?: string[];
 }
 
-interface WorkflowOptions extends Declared, FlowControl, Triggers {
+interface WorkflowOptions<Args = unknown> extends Declared, FlowControl, Triggers<Args> {
   /** Starts the workflow without arguments at these times: a cron expression such as "0 3 * * *", or one with settings. */
   schedule?: string | Schedule;
   /** In a worker job, not even a retry or `workflow move` takes an instance off its build. */
@@ -91,7 +91,7 @@ interface WorkflowOptions extends Declared, FlowControl, Triggers {
 }
 
 type StepOptions = StepSettings & Declared;
-type TaskOptions = StepOptions & Triggers & Pick<WorkflowOptions, "schedule">;
+type TaskOptions<Args = unknown> = StepOptions & Triggers<Args> & Pick<WorkflowOptions, "schedule">;
 
 /** The functions of a worker. */
 export interface Functions {
@@ -100,8 +100,8 @@ export interface Functions {
   readonly settings: Map<string, StepOptions>;
   /** The steps that are tasks, with the rest of their declarations. */
   readonly tasks: Map<string, object>;
-  /** The events that start each workflow and task. */
-  readonly events: Map<string, string[]>;
+  /** The start rules of each workflow and task. */
+  readonly rules: Map<string, ReturnType<typeof triggerMembers> & { flow?: FlowControl }>;
   readonly middleware: readonly Middleware[];
 }
 
@@ -204,7 +204,7 @@ export class Worker {
       workflows: new Map(),
       settings: new Map(),
       tasks: new Map(),
-      events: new Map(),
+      rules: new Map(),
       middleware,
     };
     this.#client = client;
@@ -274,12 +274,12 @@ export class Worker {
   task<Input, Args, Result>(
     name: string,
     body: StepFunction<Args, Result>,
-    options: TaskOptions & { schema: Schema<Input, Args> },
+    options: TaskOptions<Input> & { schema: Schema<Input, Args> },
   ): Task<Input, Awaited<Result>>;
   task<Args, Result>(
     name: string,
     body: StepFunction<Args, Result>,
-    options?: TaskOptions & { schema?: undefined },
+    options?: TaskOptions<Args> & { schema?: undefined },
   ): Task<Args, Awaited<Result>>;
   task(name: string, body: StepFunction<unknown, unknown>, options: TaskOptions & { schema?: Schema } = {}): Task {
     const { schedule, onFailure, on, ...settings } = options;
@@ -289,7 +289,7 @@ export class Worker {
     };
     this.step(name, body, { ...settings, schema: selectingArguments(settings.schema) } as StepSettings);
     this.functions.tasks.set(name, declared);
-    if (on) this.functions.events.set(name, [on].flat());
+    this.functions.rules.set(name, declared);
     return { kind: "task", name };
   }
 
@@ -304,12 +304,12 @@ export class Worker {
   workflow<Input, Args, Result>(
     name: string,
     body: WorkflowFunction<Args, Result, Input>,
-    options: WorkflowOptions & { schema: Schema<Input, Args> },
+    options: WorkflowOptions<Input> & { schema: Schema<Input, Args> },
   ): Workflow<Input, Result>;
   workflow<Args, Result>(
     name: string,
     body: WorkflowFunction<Args, Result>,
-    options?: WorkflowOptions & { schema?: undefined },
+    options?: WorkflowOptions<Args> & { schema?: undefined },
   ): Workflow<Args, Result>;
   workflow(
     name: string,
@@ -326,7 +326,7 @@ export class Worker {
     const schema = selectingArguments(options.schema);
     this.functions.workflows.set(name, { body, schema, middleware: this.functions.middleware });
     this.#declarations.push({ name, parameters: options.parameters, result: options.result, schedule, ...rules });
-    if (options.on) this.functions.events.set(name, [options.on].flat());
+    this.functions.rules.set(name, { ...rules, flow: rules.flow && options });
     if (options.pinned) this.#pinned.push(name);
     if (move) this.#moves.set(name, move);
     return { kind: "workflow", name };

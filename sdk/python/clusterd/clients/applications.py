@@ -6,6 +6,7 @@ from typing import Any, Awaitable, Callable, Iterator
 from ..definitions import definition_of
 from ..failures import request_error
 from ..following import Feed, follow
+from ..handles import SignalType, signal_name
 from ..json_text import encode
 from ..middleware import around_client
 from ..sending import pack, unpack
@@ -99,7 +100,8 @@ class Applications(Base):
         ), successful="true" if successful else None)
 
     def link(
-        self, instance: Instance, *, ttl: Seconds | None = None, signal: str | None = None, key: Any = None
+        self, instance: Instance, *, ttl: Seconds | None = None, signal: str | SignalType[Any] | None = None,
+        key: Any = None,
     ) -> str:
         """Returns a URL with which anybody can read an instance's state, published values and streams.
 
@@ -108,7 +110,7 @@ class Applications(Base):
                 the instance ends.
             signal: Instead of reading, a POST to the URL sends the signal with this name and `key`.
         """
-        body = encode(link_members(ttl, signal, key))
+        body = encode(link_members(ttl, None if signal is None else signal_name(signal), key))
         return str(self.transport.request("POST", self._path(instance, "/links"), body)["url"])
 
     def start_link(

@@ -6,6 +6,7 @@ from typing import Any, Iterator, Sequence
 from ..errors import APIError
 from ..events import Emitted, checked_event, event_members
 from ..following import Feed, follow
+from ..handles import NO_VALUE, EventType, SignalType, signal_name
 from ..json_text import encode
 from ..sending import as_json, pack
 from ..targets import Instance
@@ -61,13 +62,14 @@ class Instances(Storage):
             if (after := page.get("next")) is None:
                 return values
 
-    def signal(
-        self, instance: Instance, name: str, value: Any = None, *, key: Any = None, idempotency_key: str | None = None
+    def signal[T](
+        self, instance: Instance, name: str | SignalType[T], value: T = NO_VALUE, *, key: Any = None,
+        idempotency_key: str | None = None,
     ) -> None:
         """Sends a signal, which is queued until the workflow waits for it.
 
         Args:
-            name: The name of the signal.
+            name: The name of the signal, or its SignalType.
             value: Its value.
             key: Selects the wait that has this key.
             idempotency_key: Another signal with the same one, within 24 hours, has no effect. Use a webhook's event id.
@@ -75,12 +77,15 @@ class Instances(Storage):
         Raises:
             APIError: The instance has finished, or the value does not have the declared type.
         """
+        name = signal_name(name)
         path = self._path(instance, f"/signals/{quote(name)}")
         body, form = body_of(pack(value, f"the signal {name}"), "value")
         path = with_query(path, key=None if key is None else encode(to_json(key)), **form)
         self._post("signal", name, path, encode(body), idempotency_key)
 
-    def emit(self, name: str, value: Any = None, *, key: Any = None, idempotency_key: str | None = None) -> Emitted:
+    def emit[T](
+        self, name: str | EventType[T], value: T = NO_VALUE, *, key: Any = None, idempotency_key: str | None = None
+    ) -> Emitted:
         """Starts every workflow that declares this event with `on`, and wakes every open wait with its name and key.
 
         That happens at once or not at all. `idempotency_key` is as for `signal`.
@@ -88,7 +93,8 @@ class Instances(Storage):
         Raises:
             APIError: The event has more than 10,000 receivers.
         """
-        body = encode(event_members(checked_event(name), value, key))
+        name = checked_event(name)
+        body = encode(event_members(name, value, key))
         response = self._post("emit", name, f"/v1/events/{quote(name)}", body, idempotency_key)
         return Emitted(response["started"], response["woken"])
 

@@ -132,6 +132,8 @@ def crash_test(
             except Error as error:
                 reason = f" ({error})"
             raise Error(f'the workflow is {instance.state}, but `ends` is "{ends}"{reason}')
+        if not fault:
+            trial._check_replacements()
         if check and (holds := _call(check)) is not None and not holds:
             raise Error("the condition `check` is false")
         return trial.faults, clean if is_cancelled else copy.deepcopy(_call(observe))

@@ -1,4 +1,4 @@
-"""Delivers an event in a simulation. It applies no flow control, and none of the cluster's limits."""
+"""Delivers an event in a simulation, without the cluster's limits."""
 
 import copy
 import functools
@@ -20,13 +20,9 @@ def emit(simulation: Simulation, event: Mapping[str, Any]) -> dict[str, int]:
             woken += unserved
             instance.signals += [copy.deepcopy(signal) for _ in range(unserved or 1)]
             simulation._later(0, functools.partial(simulation._offer, instance))
-    for definition in simulation._known.values():
-        if name in (definition.settings.get("on") or ()):
+    for definition in list(simulation._declared.values()):
+        if name in definition.settings.get("on", ()):
             offered = {"event": name, "key": signal.key, "value": signal.value}
-            names = offered if definition.is_open else definition.signature.parameters
-            arguments = {"args": {each: value for each, value in offered.items() if each in names}}
-            if "value" in names and event.get("args_types"):
-                arguments["args_types"] = event["args_types"]
-            simulation._create(definition, copy.deepcopy(arguments), {"labels": {"clusterd/event": name}})
+            simulation._trigger(definition.name, offered, event.get("args_types"), {"clusterd/event": name})
             started += 1
     return {"started": started, "woken": woken}

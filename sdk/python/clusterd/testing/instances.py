@@ -9,6 +9,7 @@ from typing import Any, Callable, cast
 from ..errors import Error, NonRetryableError, WorkflowError
 from ..execution import Entry, Execution
 from ..failures import request_error, workflow_error
+from ..handles import NO_VALUE, SignalType, signal_name
 from ..logs import Log, log
 from ..sending import Packed, as_json, pack, types_member, unpack
 from ..streams import Chunk, Output
@@ -56,7 +57,8 @@ def carried(message: Entry, name: str = "value") -> dict[str, Any]:
     return Packed(message.get(name), message.get(types_member(name))).members(name)
 
 
-def message_of(name: str, key: Any, value: Any) -> Message:
+def message_of(name: str | SignalType[Any], key: Any, value: Any) -> Message:
+    name = signal_name(name)
     return Message(name, to_json(key), *copy.deepcopy(pack(value, f"the signal {name}")))
 
 
@@ -185,7 +187,7 @@ class TestInstance[T]:
         """What the function and its steps have logged."""
         return "".join(self._instance.log.lines)
 
-    def signal(self, name: str, value: Any = None, *, key: Any = None, after: Seconds = 0) -> None:
+    def signal[V](self, name: str | SignalType[V], value: V = NO_VALUE, *, key: Any = None, after: Seconds = 0) -> None:
         """Sends a signal, as Client.signal does, now or `after` this time."""
         signal = message_of(name, key, value)
         self._simulation._later(milliseconds(after), lambda: self._simulation._signal(self._instance, signal))
@@ -236,4 +238,5 @@ class TestInstance[T]:
                 last = last.__cause__
             last.__context__, last.__suppress_context__ = Error(failure["traceback"]), False  # For the test's report.
             raise error
+        self._simulation._check_replacements()
         return cast(T, unpack(end["value"], end.get("types"), definition.result, "the result"))

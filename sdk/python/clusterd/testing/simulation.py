@@ -22,10 +22,11 @@ from ..cancellation import is_delayed
 from ..client import Client
 from ..context import EPOCH
 from ..decoding import RUN_NAME
-from ..definitions import ATTRIBUTE, Definition, Target, definition_of
+from ..definitions import ATTRIBUTE, Definition, Target, declared_last, definition_of
 from ..errors import Blocked, Error, NondeterminismError, StepError
 from ..events import SIGNAL_PREFIX
 from ..execution import Entry, Execution, replay
+from ..handles import NO_VALUE, SignalType
 from ..json_text import TypedText, parse_json
 from ..limits import enforcing
 from ..logs import collecting, log
@@ -38,6 +39,7 @@ from ..worker import Worker
 from ..writing import to_json
 from .async_steps import run_async
 from .emitting import emit
+from .flow_control import FlowControl
 from .instances import Chunks, Message, State, TestInstance, carried, message_of
 from .routes import Routes
 from .turns import Turns
@@ -45,17 +47,20 @@ lazy from ..context import Context
 
 START = datetime.datetime(2030, 1, 1, tzinfo=datetime.timezone.utc)
 EVENTS_MAX = 1_000_000
+FAILURE_LABEL = "clusterd/failure-of"
 
 
 class Simulation:
     """Runs a workflow function, with its steps and children, in this process. Timers and retry delays take no time.
 
     Steps run one at a time. Their timeouts, rates and concurrency limits, and the cluster's size limits, do not apply.
+    Where the flow control of a workflow would affect a start, the simulation raises Error.
 
     A client without an explicit address uses the simulation in its steps, and anywhere within `with simulation:`.
 
     Args:
-        worker: Its functions are found when a workflow calls or starts them by name.
+        worker: Its functions are found when a workflow calls or starts them by name. Without it, an event or a
+            failure starts the functions of every Worker in this process.
         replay: After every outcome, also replay the function from its start and compare what it does.
         seed: Gives each attempt of a step a random duration of up to a second, which varies their order.
         start: The virtual time at the beginning.
@@ -76,6 +81,9 @@ class Simulation:
         self.steps: list[str] = []
         self.published: dict[str, Any] = {}
         self._known = worker.definitions if worker else {}
+        self._declared = worker.definitions if worker else declared_last
+        self._flow = FlowControl()
+        self._refusal: str | None = None  # A step may catch the error, so the simulation keeps raising it.
         self._replays = replay
         self._seed = seed
         self._lineage = uuid.uuid4().hex
@@ -105,8 +113,10 @@ class Simulation:
         self._entered[-1].enter_context(entering(self._routes))
         return self
 
-    def __exit__(self, *_: object) -> None:
+    def __exit__(self, kind: object = None, *_: object) -> None:
         self._entered.pop().close()
+        if kind is None:
+            self._check_replacements()
 
     @property
     def instances(self) -> list[TestInstance[Any]]:
@@ -133,13 +143,21 @@ class Simulation:
 
         Args:
             step: A step function, or the name of a `ctx.run`, a process or a child workflow.
-            function: Gets the step's arguments by name, which for `ctx.run` are none.
+            function: Gets a step's arguments by name. It gets those of a `ctx.run` unless all its parameters have
+                defaults.
         """
         if not isinstance(step, str):
             step = (getattr(step, ATTRIBUTE, None) or definition_of(step, "step")).name
         self._replaced[step] = function
 
-    def signal(self, name: str, value: Any = None, *, key: Any = None, after: Seconds = 0) -> None:
+    def _check_replacements(self) -> None:
+        """A failure skips steps, so only a test whose instances have all completed shows that a name is wrong."""
+        unused = self._replaced.keys() - self.steps - self._declared.keys()
+        if unused and {each.state for each in self.instances} == {"completed"}:
+            ran = ", ".join(dict.fromkeys(self.steps)) or "none"
+            raise Error(f"the replacement for {min(unused)} has replaced nothing; the steps that ran are: {ran}")
+
+    def signal[V](self, name: str | SignalType[V], value: V = NO_VALUE, *, key: Any = None, after: Seconds = 0) -> None:
         """Sends the next instance given to `run` a signal, as Client.signal does, `after` this time from its start."""
         signal = message_of(name, key, value)
         self._script.append((milliseconds(after), lambda instance: self._signal(instance, signal)))
@@ -230,6 +248,8 @@ class Simulation:
 
     def _handle_events(self, until: float, is_done: Callable[[], bool]) -> None:
         for _ in range(EVENTS_MAX):
+            if self._refusal:
+                raise Error(self._refusal)
             if not self._events or is_done():
                 return
             at = max(self._events[0][0], self._now_ms)
@@ -249,10 +269,19 @@ class Simulation:
         number = len(self._instances) + 1
         function = _around_task(definition, lambda: instance.arguments) if definition.kind == "task" else definition
         execution = Execution(function, number)
-        due_ms = self._now_ms + options.get("delay_ms", 0)
+        flow = definition.settings.get("flow", {})
+        delay_ms = max(options.get("delay_ms", 0), flow.get("debounce_ms", 0))
+        due_ms = self._now_ms + delay_ms
         instance = State(number, execution, options.get("queue"), arguments, self._now_ms, due_ms)
         self._instances[number] = instance
         instance.labels.update(options.get("labels", {}))
+
+        def check(find: Callable[[State, Entry, str], str | None]) -> None:
+            group = flow and FlowControl.group(definition.name, flow, _with_defaults(definition, arguments["args"]))
+            if group and instance.end is None and not instance.cancel and (option := find(instance, flow, group)):
+                self._refusal = (f"the option {option} of {definition.name} would affect this start, and a simulation "
+                                 "does not apply it; test this with the fixture clusterd_node or clusterd.testing.Node")
+                raise Error(self._refusal)
 
         def expire() -> None:
             instance.reason = None if instance.cancel or instance.end else "deadline exceeded"
@@ -261,6 +290,7 @@ class Simulation:
         def join_queue() -> None:
             if instance.due_ms > self._now_ms:  # A debounce has moved it.
                 return self._later(instance.due_ms - self._now_ms, join_queue)
+            check(self._flow.begin)
             if "deadline_ms" in options:
                 self._later(options["deadline_ms"], expire)
             begin = functools.partial(self._begin, instance, instance.arguments)
@@ -269,8 +299,34 @@ class Simulation:
             if instance.queue is None or len(self._queues[instance.queue]) == 1:
                 self._later(0, begin)  # A cancellation that is due comes first.
 
-        self._later(options.get("delay_ms", 0), join_queue)
+        check(self._flow.start)
+        self._later(delay_ms, join_queue)
         return instance
+
+    def _trigger(self, name: str, offered: Entry, types: Any, labels: Entry) -> None:
+        """Starts a subscriber or a failure handler, with those of the offered arguments for which it has parameters."""
+        definition = receiver = self._declared.get(name) or declared_last.get(name)
+        if name in self._replaced and (definition is None or definition.kind != "task"):
+            definition = Definition("task", name, lambda **_: None, {"retries": 0})  # Its attempt runs the replacement.
+            receiver = Definition("process", name, self._replaced[name])
+        if definition is None or receiver is None:
+            raise Error(f"the simulation has no function for {name}; pass its worker, or use replace()")
+        names = offered if receiver.is_open else receiver.signature.parameters
+        given = Packed({each: offered[each] for each in offered if each in names}, types if "value" in names else None)
+        instance = self._create(definition, copy.deepcopy(given.members("args")), {"labels": labels})
+        self._shared = True
+        if self.eager and definition.kind == "task":
+            self._eager.append(instance)
+
+    def _start_failure_handler(self, instance: State) -> None:
+        handle: TestInstance[Any] = TestInstance(self, instance)
+        handler, end = instance.execution.definition.settings.get("on_failure"), instance.end or {}
+        has_failed = handle.state == "failed" or (handle.state == "cancelled" and instance.reason)
+        if handler and has_failed and FAILURE_LABEL not in instance.labels:
+            error = f"{end['type']}: {end['error']}\n{end['traceback']}" if "error" in end else instance.reason
+            key = next((key for key, each in self._keys.items() if each is instance), None)
+            offered = dict(instance=instance.id, workflow=handle.name, key=key, args=handle.args, error=error)
+            self._trigger(handler, offered, None, {FAILURE_LABEL: str(instance.id)})
 
     def _begin(self, instance: State, arguments: Any) -> None:
         first_ref = max(instance.operations, default=0) + 1
@@ -484,6 +540,7 @@ class Simulation:
         while instance.signals:
             self._signal(instance, instance.signals.pop(0))
         self._notify(instance)
+        self._start_failure_handler(instance)
         if instance.queue is not None:
             waiting = self._queues[instance.queue]
             waiting.popleft()
@@ -546,6 +603,8 @@ class Simulation:
         if command["op"] == "run":
             operation = instance.execution.open[ref]
             function = self._replaced.get(name, function_of(instance.execution, operation, call))
+            if name in self._replaced and operation.capture.arguments and _takes_arguments(function):
+                function = functools.partial(function, *operation.capture.copied_arguments())
             convert = prepare_run(instance.execution, operation, call)
             if not command.get("interruptible"):
                 instance.running.add(ref)
@@ -595,9 +654,17 @@ def _around_task(task: Definition, given: Callable[[], Entry]) -> Definition:
             failure = {"error": error.message, "type": error.type, "traceback": error.traceback}
             ctx._execution.end("fail", {**failure, "details": to_json(error.details)})
 
-    workflow = Definition("workflow", task.name, run)
+    workflow = Definition("workflow", task.name, run, {"on_failure": task.settings.get("on_failure")})
     workflow.hints, workflow.result = {"return": encoded_as}, task.result
     return workflow
+
+
+def _takes_arguments(function: Callable[..., Any]) -> bool:
+    try:
+        parameters = inspect.signature(function).parameters.values()
+    except ValueError:  # A built-in function may have no signature.
+        return False
+    return any(each.default is each.empty and each.kind is not each.VAR_KEYWORD for each in parameters)
 
 
 def _drop(instances: dict[int, State]) -> None:

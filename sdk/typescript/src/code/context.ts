@@ -5,6 +5,8 @@ import { checkOptions, integerIn, nameOf, wholeNumber } from "../definitions.js"
 import type { Arguments, Step, Workflow } from "../definitions.js";
 import { CancelledError, describe, noteBirth } from "../errors.js";
 import { checkEvent, eventMembers, SIGNAL_PREFIX, type Emitted } from "../events.js";
+import { signalName } from "../message-types.js";
+import type { EventName, EventType, Sent, SignalName, SignalType } from "../message-types.js";
 import { ORIGIN } from "../middleware.js";
 import { checkLabel, linkMembers, type InstanceId, type LinkOptions } from "../options.js";
 import { openStream, type Stream } from "../outbox.js";
@@ -215,9 +217,9 @@ export class Context<Args = object> {
    * @returns The URL, which is the same in every replay.
    * @example await ctx.call(sendMail, { url: await ctx.link("approve", { ttlMs: 3_600_000 }) });
    */
-  link(name: string, options: LinkOptions = {}): Operation<string> {
+  link(name: SignalName, options: LinkOptions = {}): Operation<string> {
     checkOptions("ctx.link()", options, ["ttlMs", "key"]);
-    encodeName(name);
+    encodeName(signalName(name));
     const args = [packBare(linkMembers(name, options), "the key")];
     const run = new Run(this.#execution, "link", createLink, args, RUN_TIMEOUT_MS);
     [run.waitsForCall, run.isUnchanged] = [true, () => true];
@@ -255,8 +257,8 @@ export class Context<Args = object> {
       stop,
       cancel: () => void stop().catch(() => {}), // The child's own outcome tells if it could not be started.
       id: () => this.#issue<number>("identify", "identify", child),
-      signal: (signal: string, value?: unknown, options: { key?: unknown } = {}) =>
-        this.#message<void>("send", child, signal, value, options),
+      signal: (signal: SignalName, value?: unknown, options: { key?: unknown } = {}) =>
+        this.#message<void>("send", child, signalName(signal), value, options),
       ask: <Reply>(request: string, value?: unknown, options: AskOptions = {}) => {
         checkOptions("ask()", options, ["key", "timeoutMs"]);
         return this.#message<Reply>("ask", child, request, value, options);
@@ -279,7 +281,10 @@ export class Context<Args = object> {
    * Sends a signal to any instance.
    * @throws StepError if there is no such instance, or it has finished.
    */
-  send(instance: InstanceId, name: string, value?: unknown, options: SendOptions = {}): Operation<void> {
+  send<Value>(instance: InstanceId, signal: SignalType<Value>, ...rest: Sent<Value, SendOptions>): Operation<void>;
+  send(instance: InstanceId, name: string, value?: unknown, options?: SendOptions): Operation<void>;
+  send(instance: InstanceId, signal: SignalName, value?: unknown, options: SendOptions = {}): Operation<void> {
+    const name = signalName(signal);
     checkOptions("ctx.send()", options, ["key", "start", "redeliver"]);
     const to = targetMembers(instance, options, (args) => this.#arguments(args, "send", name));
     return this.#message("send", to, name, value, options);
@@ -322,9 +327,11 @@ export class Context<Args = object> {
    * @returns The value of the signal.
    * @throws TimeoutError after `timeoutMs`.
    */
-  signal<T = unknown>(name: string, options: SignalWaitOptions<T> = {}): Operation<T> {
+  signal<T>(signal: SignalType<T>, options?: SignalWaitOptions<T>): Operation<Json<T>>;
+  signal<T = unknown>(name: string, options?: SignalWaitOptions<T>): Operation<T>;
+  signal<T>(name: SignalName, options: SignalWaitOptions<T> = {}): Operation<T> {
     checkOptions("ctx.signal()", options, ["key", "timeoutMs", "schema"]);
-    return this.#receive(name, options, (received) => (received.acceptAsSignal(), received.value));
+    return this.#receive(signalName(name), options, (received) => (received.acceptAsSignal(), received.value));
   }
 
   /**
@@ -332,7 +339,10 @@ export class Context<Args = object> {
    * @returns The values, oldest first. The array may be empty.
    * @example const rows = await ctx.signals<Row>("row", { max: 100, withinMs: 5000 });
    */
-  signals<T = unknown>(name: string, options: SignalBatchOptions<T>): Operation<T[]> {
+  signals<T>(signal: SignalType<T>, options: SignalBatchOptions<T>): Operation<Json<T>[]>;
+  signals<T = unknown>(name: string, options: SignalBatchOptions<T>): Operation<T[]>;
+  signals<T>(signal: SignalName, options: SignalBatchOptions<T>): Operation<T[]> {
+    const name = signalName(signal);
     checkOptions("ctx.signals()", options, ["max", "withinMs", "key", "schema"]);
     const { max, withinMs, key, schema } = options;
     const execution = this.#execution;
@@ -366,7 +376,9 @@ export class Context<Args = object> {
    * @returns The value of the event.
    * @throws TimeoutError after `timeoutMs`, or StepError if the instance had no room to keep an earlier event.
    */
-  event<T = unknown>(name: string, options: SignalWaitOptions<T> = {}): Operation<T> {
+  event<T>(event: EventType<T>, options?: SignalWaitOptions<T>): Operation<Json<T>>;
+  event<T = unknown>(name: string, options?: SignalWaitOptions<T>): Operation<T>;
+  event<T>(name: EventName, options: SignalWaitOptions<T> = {}): Operation<T> {
     checkOptions("ctx.event()", options, ["key", "timeoutMs", "schema"]);
     return this.signal(SIGNAL_PREFIX + checkEvent(name), options);
   }
@@ -375,7 +387,9 @@ export class Context<Args = object> {
    * Emits an event exactly once, as `client.emit` does.
    * @throws StepError if the cluster refuses it.
    */
-  emit(event: string, value?: unknown, options: { key?: unknown } = {}): Operation<Emitted> {
+  emit<Value>(event: EventType<Value>, ...rest: Sent<Value, { key?: unknown }>): Operation<Emitted>;
+  emit(name: string, value?: unknown, options?: { key?: unknown }): Operation<Emitted>;
+  emit(event: EventName, value?: unknown, options: { key?: unknown } = {}): Operation<Emitted> {
     checkOptions("ctx.emit()", options, ["key"]);
     const name = SIGNAL_PREFIX + checkEvent(event);
     const members = eventMembers(value, options.key, () => this.#durable.refuses({ op: "send", name }));

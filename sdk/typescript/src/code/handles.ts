@@ -1,5 +1,6 @@
 // The types of what the operations of `ctx` take and return.
 import type { RetryOptions, Schema } from "../definitions.js";
+import type { Sent, SignalType } from "../message-types.js";
 import type { Start, StartOptions } from "../options.js";
 
 /** The promise of a durable operation. The operation has begun, whether or not the function awaits it. */
@@ -15,6 +16,7 @@ export interface Child<T> extends Operation<T> {
   /** Like `cancel`, but can be awaited. It settles when the request has been recorded. */
   stop(): Operation<void>;
   /** Sends a signal to the child. `key` selects the wait with that key. */
+  signal<Value>(signal: SignalType<Value>, ...rest: Sent<Value, { key?: unknown }>): Operation<void>;
   signal(name: string, value?: unknown, options?: { key?: unknown }): Operation<void>;
   /** Sends a request to the child, as `ctx.ask` does. */
   ask<Reply = unknown>(name: string, value?: unknown, options?: Omit<AskOptions, "start">): Operation<Reply>;

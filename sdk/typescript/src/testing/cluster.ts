@@ -2,6 +2,7 @@
 import type { Call } from "../calls.js";
 import { nameOf, type Arguments, type Step, type Workflow } from "../definitions.js";
 import { ClusterdError, RequestError, WorkflowError } from "../errors.js";
+import { signalName, type Sent, type SignalName, type SignalType } from "../message-types.js";
 import { unpackText } from "../packed.js";
 import type { Chunk } from "../records.js";
 import { checkCall, checkMethods } from "../signatures.js";
@@ -12,7 +13,7 @@ import type { Model, Reply } from "./model.js";
 import { FAULTS, World, type Faults, type TestStartOptions } from "./world.js";
 
 export interface TestClusterOptions {
-  /** Functions that replace steps, processes and `ctx.run`s of these names. That of a run gets `{}` as its arguments. */
+  /** Functions that replace steps, processes and `ctx.run`s of these names. That of a run gets its `args`, or else `{}`. */
   steps?: Record<string, (args: never, call: Call) => unknown>;
   /** After every event, replay the function from its start and throw NondeterminismError if it differs. The default is true. */
   replay?: boolean;
@@ -44,6 +45,7 @@ export interface TestInstance<Result> {
   /** What the function and its steps have logged. */
   readonly log: string;
   /** Sends a signal, now or after `delayMs` of virtual time. Those of the same time queue up, as if no worker were there. */
+  signal<Value>(signal: SignalType<Value>, ...rest: Sent<Value, { key?: unknown; delayMs?: number }>): void;
   signal(name: string, value?: unknown, options?: { key?: unknown; delayMs?: number }): void;
   /**
    * Sends a request, and lets virtual time pass until it has a reply.
@@ -63,7 +65,8 @@ export interface TestInstance<Result> {
 
 /**
  * A cluster in memory for the workflows and steps of a worker, which need not be running. A client without an address
- * uses it in its steps, and anywhere between `attach` and `detach`.
+ * uses it in its steps, and anywhere between `attach` and `detach`. Where the flow control of a workflow would affect
+ * a start, it throws ClusterdError.
  *
  * @example
  * const cluster = new TestCluster(worker, { steps: { Charge: () => "receipt-1" } });
@@ -107,6 +110,7 @@ export class TestCluster {
 
   detach(): void {
     detach(this.#world.surroundings);
+    this.#world.checkReplacements();
   }
 
   /** Replaces a step, a process or the runs of a name, as the option `steps` does. */
@@ -131,8 +135,9 @@ export class TestCluster {
   }
 
   /** Lets time pass until all instances have ended or wait for good. Not part of the stable interface. */
-  [FAULTS](): Promise<void> {
-    return this.#world.proceed(Infinity, () => this.#world.hasEnded);
+  async [FAULTS](isClean: boolean): Promise<void> {
+    await this.#world.proceed(Infinity, () => this.#world.hasEnded);
+    if (isClean) this.#world.checkReplacements();
   }
 
   /**
@@ -169,9 +174,9 @@ export class TestCluster {
       get log() {
         return model.logged;
       },
-      signal: (name, value = null, { key, delayMs = 0 } = {}) => {
-        const copy = pack(value, "the signal");
-        this.#world.later(delayMs, () => model.signal(name, key, copy));
+      signal: (signal: SignalName, value: unknown = null, options: { key?: unknown; delayMs?: number } = {}) => {
+        const [name, copy] = [signalName(signal), pack(value, "the signal")];
+        this.#world.later(options.delayMs ?? 0, () => model.signal(name, options.key, copy));
       },
       request: (name, value = null, { key } = {}) => this.#request(model, name, key, value),
       stream: <T>(name: string) => {
@@ -201,6 +206,7 @@ export class TestCluster {
 
   async #result(model: Model): Promise<unknown> {
     await this.#world.proceed(Infinity, () => model.state !== "running");
+    this.#world.checkReplacements();
     if (model.state === "completed") return unpackText(model.result);
     if (model.state === "running")
       throw new ClusterdError(`${model.workflow} waits for a signal that nothing will send`);

@@ -96,7 +96,7 @@ export async function crashTest<Args, Result>(
     } catch (error) {
       if (!cancels(fault) || !(error instanceof RequestError)) throw error; // A cancelled instance does not reply.
     }
-    await cluster[FAULTS]();
+    await cluster[FAULTS](!fault);
     if (instance.state !== ends && !cancels(fault)) {
       let reason = "";
       await instance.result().catch((error: Error) => (reason = ` (${error.message})`));

@@ -460,8 +460,8 @@ export class Model {
   #workOf(name: string, run: Run | undefined, args = "{}"): Work | undefined {
     const handler = this.world.replaced.get(name) ?? (run ? undefined : this.world.functions.handlers.get(name));
     if (!handler) return run;
-    const { exact, timeoutMs, context } = run ?? {};
-    return { exact, timeoutMs, context, work: (call) => handler(unpackText(args) as never, call) };
+    const { exact, timeoutMs, context, args: given } = run ?? {};
+    return { exact, timeoutMs, context, work: (call) => handler((given ?? unpackText(args)) as never, call) };
   }
 
   #attempt(name: string, ref: number, number: number, work: Work, isEarly = false): Begun {

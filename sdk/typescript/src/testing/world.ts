@@ -3,21 +3,23 @@ import { randomUUID } from "node:crypto";
 import type { Call } from "../calls.js";
 import { checks } from "../code/checks.js";
 import type { WorkflowCode } from "../definitions.js";
-import type { StepError } from "../errors.js";
+import { ClusterdError, type StepError } from "../errors.js";
 import { SIGNAL_PREFIX, type Emitted } from "../events.js";
 import { checkLabels, type StartOptions } from "../options.js";
-import { packedIn } from "../packed.js";
+import { packedIn, split } from "../packed.js";
 import { loadInspector } from "../runtime.js";
 import { catchStrayErrors } from "../strays.js";
 import type { Surroundings } from "../surroundings.js";
-import type { Packed } from "../values.js";
+import { decode, encodePlain, type Packed } from "../values.js";
 import type { Functions } from "../worker.js";
 import type { TestClusterOptions } from "./cluster.js";
+import { Group, groupOf } from "./flow-control.js";
 import { Model } from "./model.js";
 import { Routes } from "./routes.js";
 import { MemoryStore } from "./store.js";
 
 const DEBOUNCES_BY_DEFAULT = 10;
+const FAILURE_LABEL = "clusterd/failure-of";
 
 export type TestStartOptions = Pick<StartOptions, "key" | "queue" | "delayMs" | "labels" | "deadlineMs">;
 type Placement = TestStartOptions & Pick<StartOptions, "reuseKey" | "debounceMs" | "debounceMaxMs">;
@@ -46,6 +48,8 @@ export class World {
   readonly #events: { at: number; action: () => unknown }[] = []; // The next one comes last.
   readonly #keys = new Map<string, Model>();
   readonly #queues = new Map<string, Model>(); // The last instance of each.
+  readonly #groups = new Map<string, Group>();
+  #refusal?: string; // A step may catch the error, so `proceed` keeps throwing it.
   readonly instances: Model[] = [];
   #busy: Promise<unknown> = loadInspector();
 
@@ -72,6 +76,16 @@ export class World {
     return this.instances.every(({ state }) => state !== "running");
   }
 
+  /** A failure skips steps, so only a test whose instances have all completed shows that a name is wrong. */
+  checkReplacements(): void {
+    const unused = this.replaced
+      .keys()
+      .find((name) => !this.attempts.includes(name) && !this.functions.handlers.has(name));
+    if (!unused || this.instances.length === 0 || this.instances.some(({ state }) => state !== "completed")) return;
+    const ran = [...new Set(this.attempts)].join(", ") || "none";
+    throw new ClusterdError(`the replacement for ${unused} has replaced nothing; the steps that ran are: ${ran}`);
+  }
+
   /** The time until a worker is there. */
   absence(): number {
     return Math.max(0, ...this.absences.map(([from, until]) => (from <= this.now ? until - this.now : 0)));
@@ -86,7 +100,12 @@ export class World {
   }
 
   /** Returns undefined if there is no such workflow. `existed` means that the key was in use. */
-  start(workflow: string, args: Packed, placement: Placement): { model: Model; existed: boolean } | undefined {
+  start(
+    workflow: string,
+    args: Packed,
+    placement: Placement,
+    code = this.#codeOf(workflow),
+  ): { model: Model; existed: boolean } | undefined {
     const { key, queue, delayMs, labels, deadlineMs, reuseKey, debounceMs, debounceMaxMs } = placement;
     const existing = key ? this.#keys.get(key) : undefined;
     if (existing && debounceMs && !existing.hasBegun) {
@@ -95,39 +114,77 @@ export class World {
     }
     if (existing && (debounceMs ? !existing.hasBegun : existing.state === "running" || !reuseKey))
       return { model: existing, existed: true };
-    const code = this.functions.workflows.get(workflow) ?? this.#aroundTask(workflow);
     if (!code) return undefined;
     const model = new Model(this, this.instances.length + 1, workflow, code);
-    [model.args, model.startedAt, model.dueAt] = [args, this.now, this.now + (delayMs ?? 0)];
+    const { flow, on_failure: handler } = this.functions.rules.get(workflow) ?? {};
+    [model.args, model.startedAt, model.dueAt] = [
+      args,
+      this.now,
+      this.now + Math.max(delayMs ?? 0, flow?.debounceMs ?? 0),
+    ];
+    if (handler) model.whenEnded.push(() => this.#startFailureHandler(handler, model, key));
     this.instances.push(model);
     if (key) this.#keys.set(key, model);
     for (const [name, value] of Object.entries<string>(checkLabels(labels) ?? {})) model.labels.set(name, value);
     const enqueue = (): void => {
       if (model.dueAt > this.now) return this.later(model.dueAt - this.now, enqueue);
+      this.#checkFlow(model, "begin");
       if (deadlineMs) this.later(deadlineMs, () => model.cancel("deadline exceeded"));
       const before = queue ? this.#queues.get(queue) : undefined;
       if (queue) this.#queues.set(queue, model);
       if (before?.state === "running") before.whenEnded.push(() => model.begin(model.args));
       else model.begin(model.args);
     };
+    this.#checkFlow(model, "start");
     enqueue();
     return { model, existed: false };
   }
 
-  /** Delivers an event without flow control or limits. `signal` is the name that its waits have. */
+  #checkFlow(model: Model, step: keyof Group): void {
+    const flow = this.functions.rules.get(model.workflow)?.flow;
+    if (!flow || model.state !== "running") return;
+    const name = groupOf(model, flow);
+    if (!this.#groups.has(name)) this.#groups.set(name, new Group());
+    const option = this.#groups.get(name)![step](model, flow);
+    if (!option) return;
+    this.#refusal =
+      `the option ${option} of ${model.workflow} would affect this start, and a TestCluster does not apply it; ` +
+      "test this with startNode()";
+    throw new ClusterdError(this.#refusal);
+  }
+
+  /** Starts a subscriber or a failure handler. A replacement runs as a task. */
+  #trigger(name: string, args: Packed, labels: Record<string, string>): void {
+    const started = this.start(name, args, { labels }, this.replaced.has(name) ? this.#aroundTask(name) : undefined);
+    if (!started) throw new ClusterdError(`the worker has no workflow or task ${name}; add it to \`steps\``);
+    if (this.options.eager && this.functions.tasks.has(name)) this.eager.push(started.model);
+  }
+
+  #startFailureHandler(handler: string, model: Model, key: string | null = null): void {
+    const { id: instance, workflow, failure, cancellation, state } = model;
+    const error = failure ? `${failure.type}: ${failure.message}\n${failure.traceback}` : cancellation;
+    if (!error || state === "completed" || model.labels.has(FAILURE_LABEL)) return;
+    const args = encodePlain({ instance, workflow, key, args: decode(split(model.args)[0]), error });
+    this.#trigger(handler, args, { [FAILURE_LABEL]: String(instance) });
+  }
+
+  /** Delivers an event without the cluster's limits. `signal` is the name that its waits have. */
   emit(signal: string, message: { key?: unknown; value: unknown; args_types?: unknown }): Emitted {
     const { key = null, value, args_types } = message;
     const event = signal.slice(SIGNAL_PREFIX.length);
     const woken = this.instances.reduce((sum, one) => sum + one.offerEvent(signal, key, packedIn(message, "value")), 0);
-    const subscribers = [...this.functions.events].filter(([, events]) => events.includes(event));
+    const subscribers = [...this.functions.rules].filter(([, { on }]) => on?.includes(event));
     const args = packedIn({ args: { event, key, value }, args_types }, "args");
-    for (const [workflow] of subscribers) this.start(workflow, args, { labels: { "clusterd/event": event } });
+    for (const [workflow] of subscribers) this.#trigger(workflow, args, { "clusterd/event": event });
     return { started: subscribers.length, woken };
   }
 
+  #codeOf(name: string): WorkflowCode | undefined {
+    return this.functions.tasks.has(name) ? this.#aroundTask(name) : this.functions.workflows.get(name);
+  }
+
   /** A workflow that does what the cluster does for a plain task. */
-  #aroundTask(name: string): WorkflowCode | undefined {
-    if (!this.functions.tasks.has(name)) return undefined;
+  #aroundTask(name: string): WorkflowCode {
     const fail = ({ type, message, details, traceback }: StepError) => {
       throw Object.assign(new Error(message), { name: type, details }, traceback && { stack: traceback });
     };
@@ -143,6 +200,7 @@ export class World {
           this.awake.delete(model);
           await model.activate();
         }
+        if (this.#refusal) throw new ClusterdError(this.#refusal);
         const at = this.#events.at(-1)?.at;
         while (this.eager[0] && this.eager[0].state !== "running") {
           const { workflow, failure } = this.eager.shift()!;
