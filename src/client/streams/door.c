@@ -340,8 +340,3 @@ const char *door_address(const struct door *door)
 {
 	return door->address.data;
 }
-
-uint64_t door_life(const struct door *door)
-{
-	return door->config.life;
-}

@@ -39,7 +39,6 @@ void door_close(struct door *door);                  /* NULL is fine */
 void door_refuse(struct door *door, const char *reason);
 bool door_is_admitting(const struct door *door); /* whether a handshake is under way that door_refuse does not end */
 const char *door_address(const struct door *door);   /* as others reach it */
-uint64_t door_life(const struct door *door);
 /* HOST:PORT of a door that listens at `port`. ERR_INVALID. */
 int door_advertised(const char *advertise, uint16_t port, struct buffer *ret_address, struct error *error);
 

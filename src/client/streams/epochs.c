@@ -78,12 +78,6 @@ int epochs_add(struct epochs *epochs, const struct stream_frame *frame, struct e
 	return 0;
 }
 
-bool epochs_are_clear(const struct epochs *epochs, uint64_t frontier)
-{
-	const struct epoch *first = TAILQ_FIRST(&epochs->list);
-	return first == NULL || first->time >= frontier;
-}
-
 struct epoch *epochs_take(struct epochs *epochs, uint64_t frontier)
 {
 	struct epoch *first = TAILQ_FIRST(&epochs->list);

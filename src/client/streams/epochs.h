@@ -33,8 +33,6 @@ void epochs_finish(struct epochs *epochs);
 void epochs_start(struct epochs *epochs, uint64_t from);
 /* Takes a frame of data or changes whose parts were checked; what is before its begin is left out. ERR_LIMIT: too many are open. */
 int epochs_add(struct epochs *epochs, const struct stream_frame *frame, struct error *error);
-/* Whether nothing is held of what is before `frontier`. */
-bool epochs_are_clear(const struct epochs *epochs, uint64_t frontier);
 /* Takes out the first epoch that is before `frontier`, which is the caller's (epoch_destroy); NULL: there is none, and all before it
  * is over. */
 struct epoch *epochs_take(struct epochs *epochs, uint64_t frontier);

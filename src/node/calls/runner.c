@@ -606,11 +606,6 @@ bool runner_quiet(const struct node *node)
 	return node->calls->runner.runs == NULL;
 }
 
-uint32_t runner_count(const struct node *node)
-{
-	return HASH_COUNT(node->calls->runner.runs);
-}
-
 uint64_t runner_leader(const struct node *node)
 {
 	return node->calls->runner.leader;

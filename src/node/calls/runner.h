@@ -133,7 +133,6 @@ void runner_close(struct node *node, struct call_id call);
 /* A file that a call waits for; false: none does. */
 bool runner_misses(struct node *node, struct slice *ret_hash);
 msec runner_deadline(const struct node *node);
-uint32_t runner_count(const struct node *node); /* calls */
 
 /* For workers.c. */
 struct run *run_find(const struct runner *runner, struct call_id call);

@@ -338,7 +338,6 @@ bool task_image_is_valid(const Clusterd__Wire__TaskIsolation *packed);
 void task_image_pull(struct node *node, const Clusterd__Wire__ImagePull *pull);
 
 /* tasks.c */
-uint64_t tasks_leader(const struct node *node); /* that this node reports to; 0: none */
 void tasks_tell_leader(struct node *node, Clusterd__Wire__TaskReports *message); /* it may get lost */
 
 /* losses.c */

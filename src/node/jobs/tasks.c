@@ -201,11 +201,6 @@ static void send_reports(struct node *node, Clusterd__Wire__TaskReports *message
 		                       &payload, 1);
 }
 
-uint64_t tasks_leader(const struct node *node)
-{
-	return node->tasks->leader;
-}
-
 void tasks_tell_leader(struct node *node, Clusterd__Wire__TaskReports *message)
 {
 	if (!node->failed && node->tasks->leader != 0)

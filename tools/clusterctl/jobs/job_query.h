@@ -74,7 +74,5 @@ int show_rollout(struct context *context, const struct job_ref *job, bool wait);
 /* job_rollout.c: the same with `wait`, for a caller that wants a certain version. */
 struct awaited;
 int follow_rollout(struct context *context, const struct job_ref *job, struct awaited *awaited);
-/* job_rollout.c: restarts the tasks of a job, and follows that to its end. Returns an exit code. */
-int restart_job(struct context *context, const struct job_ref *job);
 
 #endif

@@ -288,12 +288,6 @@ static int ask_rollout(struct context *context, uint64_t job, uint32_t action, u
 	return 0;
 }
 
-int restart_job(struct context *context, const struct job_ref *job)
-{
-	return ask_rollout(context, job->id, ROLLOUT_ON_WIRE(RESTART), 0, "") != 0 ? report(context)
-	                                                                           : show_rollout(context, job, true);
-}
-
 static int control(struct context *context, const struct arguments *arguments, uint32_t action, uint32_t version,
                    const char *env)
 {
