@@ -226,6 +226,7 @@ enum {
 	FEATURE_COMPOSE_MODE = 13, /* A project's COMPOSE_MODE_KEY does not keep its namespace from being deleted. */
 	FEATURE_LEFT_VOLUMES = 13, /* The leader decides whether a registration may leave a volume behind. */
 	FEATURE_OWN_JOBS = 13,     /* The nodes write the definitions of backups, the ingress and notices. */
+	FEATURE_SERIAL_RUNS = 13,  /* The debounced runs of one value do not overlap, and an outdated one is not retried. */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

@@ -8,7 +8,7 @@
 /* Whether the runs of a debounce are serial and supersede each other. They do not in the entries of release 0.11. */
 static inline bool debounces_are_serial(const struct machine *machine)
 {
-	return machine->version >= FEATURE_LEFT_VOLUMES;
+	return machine->version >= FEATURE_SERIAL_RUNS;
 }
 
 static inline bool flow_is_serial(const struct machine *machine, const struct start_rules *rules)
