@@ -73,7 +73,7 @@ for (const [option, value, freeAfter] of [
   ["concurrency", 1, 11],
   ["rate", "1/m", 60],
   ["rate", "1/2m", 120],
-  ["debounceMs", 5000, 5],
+  ["debounceMs", 5000, 11],
   ["whenBusy", "skip", 11],
 ])
   test(`${option} ${value} throws only where it would apply`, async () => {
@@ -85,7 +85,8 @@ for (const [option, value, freeAfter] of [
     }
     await startTwice(freeAfter, "ann");
     await startTwice(0, "bob");
-    await assert.rejects(startTwice(freeAfter - 2, "ann"), new RegExp(`the option ${option} of Nap .* startNode`));
+    for (const seconds of [0, freeAfter - 2])
+      await assert.rejects(startTwice(seconds, "ann"), new RegExp(`the option ${option} of Nap .* startNode`));
   });
 
 test("a replacement gets the arguments of its run, and must be used", async () => {

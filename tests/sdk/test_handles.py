@@ -108,7 +108,7 @@ def test_a_failed_handler_starts_no_other() -> None:
 
 
 @pytest.mark.parametrize("option, value, free_after", [
-    ("concurrency", 1, 11), ("rate", "1/m", 60), ("rate", "1/2m", 120), ("debounce", 5, 5), ("when_busy", "skip", 11),
+    ("concurrency", 1, 11), ("rate", "1/m", 60), ("rate", "1/2m", 120), ("debounce", 5, 11), ("when_busy", "skip", 11),
 ])
 def test_flow_control_raises_only_where_it_would_apply(option: str, value: Any, free_after: int) -> None:
     def start_twice(pause: float, user: str) -> None:
@@ -119,8 +119,9 @@ def test_flow_control_raises_only_where_it_would_apply(option: str, value: Any, 
 
     start_twice(free_after, "ann")
     start_twice(0, "bob")
-    with pytest.raises(clusterd.Error, match=f"the option {option} of Nap .* clusterd_node"):
-        start_twice(free_after - 2, "ann")
+    for pause in 0, free_after - 2:
+        with pytest.raises(clusterd.Error, match=f"the option {option} of Nap .* clusterd_node"):
+            start_twice(pause, "ann")
 
 
 def test_a_step_cannot_hide_that_error() -> None:

@@ -36,8 +36,9 @@ class FlowControl:
     def begin(self, instance: State, flow: Entry, group: str) -> str | None:
         earlier = list(self._begun[group])
         self._begun[group].append(instance)
-        if "concurrency" in flow and sum(each.end is None for each in earlier) >= flow["concurrency"]:
-            return "concurrency"
+        running = sum(each.end is None for each in earlier)
+        if ("concurrency" in flow or "debounce_ms" in flow) and running >= flow.get("concurrency", 1):
+            return "concurrency" if "concurrency" in flow else "debounce"
         if not (rate := re.match(r"(\d+)/(\d*)(ms|[smhd])", flow.get("rate", ""))):
             return None
         since_ms = instance.due_ms - int(rate[2] or 1) * UNITS_MS[rate[3]]

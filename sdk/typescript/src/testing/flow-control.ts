@@ -24,10 +24,11 @@ export class Group {
     return whenBusy && busy.length > 0 ? "whenBusy" : undefined;
   }
 
-  begin(model: Model, { concurrency, rate }: FlowControl): string | undefined {
+  begin(model: Model, { concurrency, debounceMs, rate }: FlowControl): string | undefined {
     const earlier = [...this.#begun];
     this.#begun.push(model);
-    if (concurrency && earlier.filter(({ state }) => state === "running").length >= concurrency) return "concurrency";
+    const running = earlier.filter(({ state }) => state === "running").length;
+    if ((concurrency || debounceMs) && running >= (concurrency ?? 1)) return concurrency ? "concurrency" : "debounceMs";
     const [, count, length, unit = ""] = rate?.match(/(\d+)\/(\d*)(ms|[smhd])/) ?? [];
     const since = model.dueAt - Number(length || 1) * (UNITS_MS[unit] ?? 0);
     return count && earlier.filter(({ dueAt }) => dueAt > since).length >= Number(count) ? "rate" : undefined;
