@@ -102,7 +102,7 @@ struct bridge {
 	enum { CLUSTER_UNKNOWN, CLUSTER_PAUSED, CLUSTER_RUNNING } cluster; /* as read after winning the election */
 	char cluster_id[CLUSTER_ID_SIZE];
 	struct clusterd_request *cluster_query;
-	int64_t cluster_query_ms; /* when to ask again */
+	int64_t cluster_query_ms; /* The query may be repeated from this time on. */
 	struct standby standby;
 	int64_t metrics[METRICS];
 	struct problems *problems;

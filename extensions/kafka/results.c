@@ -28,7 +28,7 @@ static const char *const names[COLUMNS] = {"seq",  "instance", "time_ms", "kind"
 /* An event, or the gap before one. */
 struct message {
 	struct slice key;
-	struct slice row; /* without data for a gap */
+	struct slice row; /* The row of a gap has no data. */
 	uint64_t instance, first_seq, seq;
 	const struct message *previous; /* in the page, with the same key; may be NULL */
 	enum { WAITING, SENT, STORED } state;

@@ -11,7 +11,7 @@
 #include <time.h>
 
 #define NAME_SIZE 100
-#define SIZE_AT 124 /* positions in a header */
+#define SIZE_AT 124 /* These three are offsets in a tar header. */
 #define TYPE_AT 156
 #define MAGIC_AT 257
 #define INCOMPLETE "the command's archive is incomplete or damaged"
@@ -20,14 +20,14 @@ struct survey {
 	struct backup *backup;
 	archive_source *source;
 	void *context;
-	int code; /* of the source, or of a check of its blocks */
+	int code; /* This is the error of the source, or of a check of its blocks. */
 	struct slice unread;
-	uint64_t zeros; /* at the end of what has passed */
+	uint64_t zeros; /* The bytes read so far end with this many zeros. */
 
 	bool in_headers;    /* the header of the member itself is still to come */
 	char extensions[3]; /* the types of the headers before it */
-	char last_type;     /* of the last header */
-	uint64_t body_left; /* of that header's body */
+	char last_type;     /* This is the type of the last header. */
+	uint64_t body_left; /* This many bytes of that header's body remain. */
 
 	uint64_t uid, gid;
 	struct table links; /* the hashes of the names of symbolic links */

@@ -196,7 +196,7 @@ int backup_choose(const struct backup_snapshots *snapshots, const char *id, cons
                   const struct backup_snapshot **ret_snapshot);
 /* A JSON array of objects with job, name, task, node, method and snapshot. */
 int backup_read_manifest(struct backup *backup, const struct backup_snapshot *last, struct slice *ret_manifest);
-/* Creates it if there is none, unless it is the known one and has had backups. */
+/* Creates the repository if it is missing, unless it is the known one and has had backups. */
 int backup_open_repository(struct backup *backup, bool is_known);
 int backup_try_writing(struct backup *backup); /* fails soon if the repository takes no data */
 /* `keep` has restic's options. Only the cluster's backups are removed, with `ancestors` all in its history, and no part

@@ -75,7 +75,7 @@ struct exchange {
 	const struct route *route;
 	struct parameter_value values[ROUTE_PARAMETERS_MAX];
 	struct slice body;           /* valid as long as `request` */
-	struct json_outline outline; /* of the body */
+	struct json_outline outline; /* This outlines the body. */
 	bool is_json;                /* The body has been checked. */
 	struct arena arena;
 	struct native native;
@@ -96,7 +96,7 @@ struct exchange {
 	struct link_claims *link_claims;       /* of the link that it was made with, in place of a token; NULL: none */
 	const char *instance_key;              /* the key:KEY that handle_by_key has replaced; NULL: none */
 	bool has_scoped_key;                   /* see records/scoped_key.h */
-	char namespace[NAMESPACE_MAX + 1];     /* that of its path, or else of its token; empty: none */
+	char namespace[NAMESPACE_MAX + 1];     /* The path names it, or else the token. It may be empty. */
 	const char *part;        /* the part of the body that is being read, which reply_error names; NULL: none */
 	struct pool_claim claim; /* of exchange_claim */
 
@@ -252,8 +252,8 @@ void operation_finish(struct exchange *exchange);
 /* These give the body, or what is inside it if that parameter is set. False: they have responded with an error. */
 bool envelope_of_args(struct exchange *exchange, struct slice *ret_args, ProtobufCBinaryData *ret_types);
 bool envelope_of_value(struct exchange *exchange, struct slice *ret_value, ProtobufCBinaryData *ret_types);
-ProtobufCBinaryData types_in_member(const struct parameter_value *member);               /* which may be NULL */
-void write_types(struct json_writer *json, const char *name, ProtobufCBinaryData types); /* unless they are empty */
+ProtobufCBinaryData types_in_member(const struct parameter_value *member);               /* `member` may be NULL. */
+void write_types(struct json_writer *json, const char *name, ProtobufCBinaryData types); /* Empty types are omitted. */
 
 /* rows.c */
 #define TYPES_AT(instance, kind, position)                                                                            \

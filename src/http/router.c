@@ -505,7 +505,7 @@ static const char *take_namespace(struct exchange *exchange, const char *path)
 	const char *rest = name.data + name.size;
 	if (name.data == path || strncmp(rest, "/v1/", strlen("/v1/")) != 0 || namespace_check(name, NULL) != 0)
 		return path;
-	if (strncmp(rest, "/v1/backups", strlen("/v1/backups")) != 0) /* They are of the whole cluster. */
+	if (strncmp(rest, "/v1/backups", strlen("/v1/backups")) != 0) /* Backups belong to the whole cluster. */
 		memcpy(exchange->namespace, name.data, name.size);
 	return rest;
 }

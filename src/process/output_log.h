@@ -28,8 +28,8 @@ struct output {
 	uint64_t unsaid;  /* dropped bytes that no file mentions yet */
 	uint64_t log_size;
 	uint32_t log_files;
-	struct mask_stream *mask;   /* for what is read from the pipe; NULL: none */
-	struct buffer masked_names; /* Of stdout: the variables of the values in `mask`, each with a NUL. */
+	struct mask_stream *mask;   /* This masks what is read from the pipe, and may be NULL. */
+	struct buffer masked_names; /* For stdout, this names the variables in `mask`, each with a NUL. */
 	struct link_mask links;
 	struct output *times; /* NULL: none are recorded */
 };

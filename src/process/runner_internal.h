@@ -139,15 +139,15 @@ bool runner_task_write_record(struct runner_command *command);
 /* The text in the record of a task that reached its deadline. It marks the task as lost. */
 #define EXIT_RECORD_FENCED "fenced: its node lost contact with the leader"
 
-/* Makes exit.new in `place` (a directory's descriptor, or AT_FDCWD), with its room on the disk, so that a full one does not matter later.
- * Its descriptor, or −1. */
+/* Creates exit.new in `place` (a directory's descriptor, or AT_FDCWD), and reserves its space in case the disk
+ * fills up later. Returns the file's descriptor, or -1. */
 int exit_record_prepare(int place);
-/* Fills it and gives it its name. 0 or −1. */
+/* Writes the record to that file, and gives the file its final name. Returns 0 or -1. */
 int exit_record_write(int place, int file, const struct runner_exit *how);
 
 /* ---- supervisor_output.c ---- */
 
-/* Takes what is there, up to a buffer full. False: nothing, or the pipe is at its end. Files are of the current directory. */
+/* Logs up to one buffer from the pipe, in the current directory. Returns false if the pipe is empty or has ended. */
 bool output_take(struct output *output);
 /* Returns the command's end of a pipe to `output`, or -1. */
 int output_open(struct output *output, struct output *times, bool standard_error, const struct runner_settings *order);
@@ -155,7 +155,7 @@ int output_open(struct output *output, struct output *times, bool standard_error
 int output_redirect(int take_end, const char *path);
 /* Masks the values of these "NAME=value" entries, and the token unless it is empty, in the outputs from now on. */
 void outputs_mask(struct output *outputs, size_t count, char *const *entries, uint32_t entry_count, const char *token);
-/* The same for the file of a SUPERVISOR_MASK message. Returns the number of its entries; 0: it cannot be read. */
+/* Masks the entries in the file of a SUPERVISOR_MASK message. Returns their number, or 0 if the file is unreadable. */
 uint32_t outputs_mask_file(struct output *outputs, size_t count, int file, const char *token);
 void output_end(struct output *output); /* writes what the mask has held back */
 

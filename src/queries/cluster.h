@@ -45,7 +45,7 @@
 
 #define GROUP_LEADERS WITH_GROUP_CANDIDATES "SELECT election, token, CAST(value AS TEXT) FROM leader ORDER BY election"
 
-/* An election whose leader's node leads at least two more than the node of another candidate, the worst first. */
+/* Finds an election whose leader's node leads at least two more than another candidate's node, the worst first. */
 #define GROUP_UNEVEN_ELECTION \
 	WITH_GROUP_CANDIDATES "SELECT election, token, l.lease FROM leader AS l JOIN led AS own ON own.node IS l.node" \
 	" JOIN candidate AS c USING (election) LEFT JOIN led AS other ON other.node IS c.node" \

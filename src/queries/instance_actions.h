@@ -21,7 +21,7 @@ struct action_options {
 	const char *signal;          /* signal: its name, its key (or NULL) and its value */
 	const char *signal_key;
 	struct slice value;
-	ProtobufCBinaryData types; /* of that value */
+	ProtobufCBinaryData types; /* These are the types of `value`. */
 };
 
 struct instance_action {

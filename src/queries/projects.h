@@ -248,7 +248,7 @@
 	" LEFT JOIN allocation AS a ON a.job = j.id WHERE j.id = CAST(?2 AS INTEGER)" \
 	" ORDER BY a.id DESC LIMIT 1"
 
-/* How far the jobs in ?2, between blanks, have come. clusterctl's compose/progress.c names the columns. */
+/* Gives the progress of the jobs in ?2, which blanks separate. clusterctl's compose/progress.c names the columns. */
 #define PROJECT_PROGRESS \
 	"SELECT j.id, s.service, j.type, j.state, j.error, r.state," \
 	" (SELECT count(*) FROM allocation WHERE job = j.id AND state = 'running')," \
@@ -349,7 +349,7 @@
 
 #define PROJECT_REVISION "SELECT revision FROM project WHERE name = ?1"
 
-/* Each service with a variable that is older than a secret of the project, and these two. */
+/* Lists each service that has a variable older than a secret of the project, with that variable and that secret. */
 #define PROJECT_OLD_VALUES \
 	"WITH used AS (SELECT service, v.name, v.updated_ms FROM project_service AS s" \
 	" JOIN definition_reference AS r ON r.name = job_name AND r.version = s.target AND kind = 'secret'" \

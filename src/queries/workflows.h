@@ -6,7 +6,7 @@
 
 /* clang-format off */
 
-/* All versions of all definitions, and only the newest version of each. */
+/* The queries below list all versions of all definitions, or only the newest version of each. */
 #define PROCESS_IS_PAUSED "name IN (SELECT name FROM paused_process)"
 #define DEFINITION_VERSIONS "SELECT name, version, kind, signature, registered_ms, " PROCESS_IS_PAUSED " AS paused FROM process AS p"
 #define DEFINITION_LISTING DEFINITION_VERSIONS " WHERE version = (SELECT max(version) FROM process WHERE name = p.name)"

@@ -4,7 +4,7 @@
 #ifndef CLUSTERD_RECORDS_PART_H
 #define CLUSTERD_RECORDS_PART_H
 
-#define RENEWAL_KEY "clusterd/anonymous/" /* and a job; its anonymous volumes are named after the key's version */
+#define RENEWAL_KEY "clusterd/anonymous/"         /* A job follows. The key's version names its anonymous volumes. */
 #define COMPOSE_MODE_KEY "clusterd/compose-mode/" /* The name of a project follows. It lasts as its definitions do. */
 
 enum part_kind {

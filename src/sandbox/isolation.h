@@ -118,9 +118,9 @@ struct isolation_request {
 	struct isolation_paths volume_subpaths; /* the part of each that is mounted, or empty */
 	uint32_t new_volumes;                   /* bit N: no task has used volume N yet */
 	uint32_t shared_volumes;                /* other tasks may be using it */
-	uint32_t given_volumes;                 /* Although it is shared, the user takes it over from root. */
+	uint32_t given_volumes;                 /* The user takes these shared volumes over from root. */
 	uint32_t read_only_volumes;
-	uint32_t copied_volumes;       /* while it is empty, it is filled from the image */
+	uint32_t copied_volumes;       /* These volumes are filled from the image while they are empty. */
 	bool signal_alone;             /* signals go to the command, not to its process group */
 	struct slice outputs;          /* The writers of these outputs (process/open_outputs.h) are awaited. */
 	bool is_batch;                 /* The rules of AWAITS_READERS apply. */

@@ -216,7 +216,7 @@ def failure_of(error: BaseException, call: Call | None = None) -> dict[str, Any]
 
 
 def render(call_id: bytes, result: Result) -> bytes:
-    """Takes the id as JSON."""
+    """`call_id` is the call's id as JSON."""
     if isinstance(result, TypedText):
         return b'{"call":%b,"output":%b,"metadata":{"types":%b}}' % (call_id, result, result.types)
     if isinstance(result, bytes):

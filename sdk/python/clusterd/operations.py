@@ -66,7 +66,7 @@ class Operation[T](Future[T]):
     handles: bool  # It was issued while its task handled any exception.
     works: bool  # It is a step, or a child that is not detached.
     hint: Any = Any  # The type of its result.
-    where = "the result"  # What a refusal calls that.
+    where = "the result"  # A refusal uses these words for the result.
     task: asyncio.Task[Any] | None = None  # The task that has last awaited a child.
     # Only a run has these:
     capture: Capture

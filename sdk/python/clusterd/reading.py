@@ -393,7 +393,7 @@ class Reader(RecordReader):
                 fitting.append(value := self.read(data, found, choice, strict))
             except Refusal:
                 continue
-            is_same_kind = type(value).__name__ == node.get("is", type(data).__name__)  # Of container, or of number.
+            is_same_kind = type(value).__name__ == node.get("is", type(data).__name__)  # A list is no tuple.
             if reproduces(data, value) if found is None and not strict else is_same_kind:
                 fitting = [value]
                 break

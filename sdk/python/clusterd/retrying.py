@@ -47,7 +47,7 @@ class Aftermath:
     def __init__(self) -> None:
         self.cancels: list[tuple[int, int]] = []
         self.clean_ups: list[tuple[int, int]] = []
-        self.last_failure = 0, 0  # That of a step or a child.
+        self.last_failure = 0, 0  # Only the failure of a step or a child counts.
 
     def note_failure(self, error: BaseException, operation: Operation[Any], seq: int) -> None:
         kind = "detached" if operation.op == "start" and not operation.works else operation.op

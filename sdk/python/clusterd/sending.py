@@ -36,7 +36,7 @@ class Packed(NamedTuple):
 
 
 class _CycleError(RecursionError, ValueError):
-    """Programs catch the first for a dataclass, and the second for a pydantic model."""
+    """Programs catch RecursionError for a dataclass, and ValueError for a pydantic model."""
 
 
 def types_member(name: str) -> str:

@@ -14,7 +14,7 @@ from typing import Any, Generator, cast
 from .threads import in_thread, notify
 from .transport import Interruption, interruption
 
-type Pause = tuple[concurrent.futures.Future[Any], float | None]  # With the longest time to wait for it.
+type Pause = tuple[concurrent.futures.Future[Any], float | None]  # The number is the longest time to wait.
 type Suspending[T] = Generator[Pause, None, T]
 
 

@@ -68,11 +68,11 @@ class Writer:
     def __init__(self, checks: bool = True, opaque: Iterable[type] = ()) -> None:
         self.nodes: list[dict[str, Any]] = []
         self.classes: dict[str, type] = {}
-        self.records: list[tuple[Any, Any, Type]] = []  # The outermost ones, with their JSON and their type.
+        self.records: list[tuple[Any, Any, Type]] = []  # Each outermost record is here with its JSON and type.
         self.restored: set[int] = set()  # The ids of the records that are known to arrive equal as their own class.
         self._checks, self._opaque = checks, opaque
         self._indexes: dict[Any, int] = {}
-        self._members: dict[int, Written] = {}  # Those of enums, by their ids.
+        self._members: dict[int, Written] = {}  # This has the written members of enums, by their ids.
         self._depth = 0
         self._has_attributes = False  # A model has had more than its fields, which its equality ignores.
 
@@ -521,7 +521,7 @@ class ExactWriter(Writer):
     def _attributes(self, record: Any, fields: Mapping[str, Any]) -> dict[str, list[Any]]:
         found, known = {}, dict.fromkeys([*fields, *shape_of(type(record)).fields])
         for name, part in records.other_attributes(record, known).items():
-            with contextlib.suppress(Refusal, RecursionError):  # Such as a lock, which the record creates itself.
+            with contextlib.suppress(Refusal, RecursionError):  # The record recreates a lock or the like.
                 found[name] = list(self.write(part))
         return found
 

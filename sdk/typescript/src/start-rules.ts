@@ -36,7 +36,7 @@ export interface FlowControl {
   rate?: string;
   /** Begin when no start has come for this long, with the arguments of the last one. */
   debounceMs?: number;
-  /** But at most this long after the first one. The default is ten times `debounceMs`. */
+  /** A debounced instance begins at most this long after the first start. The default is ten times `debounceMs`. */
   debounceMaxMs?: number;
   /** While an instance has not finished, skip a start, or let it replace that instance. */
   whenBusy?: "skip" | "replace";

@@ -16,7 +16,7 @@
 /* clang-format off */
 #define CALL_VALUE_COLUMNS(FIRST, NEXT) \
 	FIRST(uint64_t, instance, number) NEXT(uint64_t, key, number) NEXT(uint32_t, first_ref, number) \
-	NEXT(uint32_t, last_ref, number) NEXT(struct slice, text, text) /* NULL: it is the result of the instance. */
+	NEXT(uint32_t, last_ref, number) NEXT(struct slice, text, text) /* A NULL text means the instance's result. */
 struct call_value { ROW_MEMBERS(CALL_VALUE_COLUMNS) };
 
 #define THE_VALUE " WHERE instance = ?1 AND key = ?2"

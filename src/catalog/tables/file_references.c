@@ -40,7 +40,7 @@ static const struct searched_table {
 } special_tables[] = {
 	{.name = "kv", .first_columns = "NULL, key, 0", .condition = "", .columns = "value"},
 	{.name = "pi_instance", .first_columns = "id, process, 0", .condition = ""},
-	{.name = "pi_call", .first_columns = OF_CALL, .condition = ""}, /* in a backup of an earlier release */
+	{.name = "pi_call", .first_columns = OF_CALL, .condition = ""}, /* Only older backups have this table. */
 	{"pi_call_row", OF_CALL, "", "process, " CALL_ROW_ARGS ", " CALL_ROW_RESULT ", error", "pi_call"},
 	{.name = "pi_checkpoint", .first_columns = "instance, NULL, 1", .condition = ""},
 	{.name = "job", .first_columns = "instance, name, ref IS NOT NULL AND finished_ms IS NOT NULL", .condition = ""},

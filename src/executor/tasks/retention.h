@@ -39,13 +39,13 @@ enum hold_kind {
 struct retention_hold {
 	enum hold_kind kind;
 	uint64_t owner;        /* an instance for HOLD_STEP_FAILURE, and otherwise a job */
-	uint32_t ref, attempt; /* of the instance's call */
+	uint32_t ref, attempt; /* These identify the attempt of the instance's call. */
 };
 
 struct held_directory {
 	uint64_t id;
 	struct retention_hold hold;
-	uint64_t bytes; /* of results; 0 until retention_set_size */
+	uint64_t bytes; /* The size of the results is 0 until retention_set_size. */
 };
 
 /* `now` is on the loop's clock, here and below, so that a step of the wall clock removes nothing. */

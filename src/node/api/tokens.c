@@ -32,8 +32,8 @@
 #define ANNOUNCE_MS 1000
 #define LOGIN_SIZE (TOKEN_IDENTITY_SIZE + 8)
 #define DAY_MS (24 * 3600 * 1000LL)
-#define WARNING_MAX_MS (30 * DAY_MS) /* before a token expires */
-#define REFUSAL_MS (3600 * 1000LL)   /* for which an expired token counts as being in use */
+#define WARNING_MAX_MS (30 * DAY_MS) /* A warning begins at most this long before a token expires. */
+#define REFUSAL_MS (3600 * 1000LL)   /* A token counts as in use this long after its expiry or last use. */
 
 /* A key stays once it is decrypted: an agent's copy of the envelope does not follow a rotation of the secret. */
 struct token {

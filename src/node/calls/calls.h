@@ -171,7 +171,7 @@ bool files_needed(struct node *node, struct file_ids *files);
 bool files_list_pending(const struct node *node, struct file_ids *files);
 void files_hold(struct node *node, const struct file_ids *files, const struct file_wait *take_wait);
 uint64_t files_add_wait(struct node *node, const struct file_wait *take_wait); /* returns its token */
-void files_resume(struct node *node, uint64_t token); /* It ends such a wait, unless that has been dropped. */
+void files_resume(struct node *node, uint64_t token); /* This ends the wait, unless it was dropped. */
 size_t files_held_bytes(const struct node *node);
 void files_forget(struct node *node, uint64_t connection); /* drops its requests; 0: everything */
 /* Drops one request, which could otherwise take effect after the later writes of its client. */

@@ -35,7 +35,7 @@ enum token_role {
 	TOKEN_ROLE_APP = 6,
 	/* Users know it as `work` with workflows. It has its own name on the wire and in stored tokens. */
 	TOKEN_ROLE_SCOPED_WORK = 7,
-	TOKEN_ROLE_LINK = 8,   /* of a request made with a link; wire/request_table.h says what it may do */
+	TOKEN_ROLE_LINK = 8,   /* A link has this role. wire/request_table.h says what it may do. */
 	TOKEN_ROLE_SUBMIT = 9, /* This makes a personal token. wire/request_table.h says what it may do. */
 	TOKEN_ROLE_VIEW = 10,  /* It sees names and states, but no values. catalog/table_list.h lists what is public. */
 };
@@ -109,7 +109,7 @@ int token_scope_parse(struct slice role, struct slice workflows, struct slice ke
 /* Adds the Unix user to that scope. The role submit needs one, and no other role can have one. ERR_INVALID. */
 int token_user_parse(enum token_role role, struct slice user, struct token_scope *scope, struct error *error);
 const char *token_role_wire_name(enum token_role role);
-/* Confines that scope, unless `name` is empty. A personal token gets the namespace of its user. ERR_INVALID. */
+/* Confines the scope to `name`, if that is not empty, or a personal token to its user's. May return ERR_INVALID. */
 int token_namespace_parse(struct slice name, struct token_scope *scope, struct error *error);
 bool token_role_allows(enum token_role role, enum request_permission permission);
 /* The same as ERR_DENIED with an explanation. `name` is the token's, and `what` is what it tried. */

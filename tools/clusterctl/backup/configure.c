@@ -221,7 +221,7 @@ static int describe(struct backup *backup, const char *node)
 	return code;
 }
 
-/* A restored cluster takes none until `backup resume`. */
+/* A restored cluster takes no backup until `backup resume`. */
 static int take_first_backup(struct backup *backup)
 {
 	const char *complete;

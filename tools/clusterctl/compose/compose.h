@@ -29,9 +29,9 @@ struct compose {
 	struct compose_words selected;       /* the services that are to run */
 	struct compose_words named;          /* the services that the command is about; none: all */
 	bool only_starts;                    /* a new service is awaited until it has started, whatever becomes of it */
-	msec wait_limit;                     /* 0: none */
-	bool is_applied;                     /* it only follows the jobs of `apply` */
-	const char *refusal;                 /* that the client has found in a dry run, or NULL */
+	msec wait_limit;                     /* The wait has no limit if this is 0. */
+	bool is_applied;                     /* The command only follows the jobs of `apply`. */
+	const char *refusal;                 /* The client has found this refusal in a dry run. It may be NULL. */
 	struct compose_words kept_anonymous; /* `down` keeps the anonymous volumes of these services. */
 	bool records_mode;                   /* The project's key is missing, or `kept_anonymous` has changed. */
 	bool all_profiles;

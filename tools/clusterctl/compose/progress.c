@@ -150,7 +150,7 @@ static enum outcome judge_step(const char *const *row, struct watched *watched, 
 		fprintf(stderr, "warning: %s: its update is unfinished: %s\n", row[SERVICE], row[STEP_REASON]);
 	watched->has_warned = true;
 	return is(row, STATE, "") ? say(out, READY, "completed", "")
-	                          : judge(row, watched, out); /* it may have expired */
+	                          : judge(row, watched, out); /* The job may have expired. */
 }
 
 static enum outcome show(struct compose *compose, const char *const *row, struct watched *watched, bool explains)

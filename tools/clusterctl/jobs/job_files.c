@@ -17,15 +17,15 @@
 
 struct attempt {
 	uint64_t task, allocation, node;
-	bool is_done; /* it needs no deletion, or must not have one */
+	bool is_done; /* The task's files need no deletion, or must not be deleted. */
 };
 
 struct fetch {
 	struct context *context;
 	struct job_ref job;
-	const char *directory; /* NULL: it only deletes */
+	const char *directory; /* If this is NULL, the command only deletes. */
 	bool deletes;
-	uint64_t ended, fetched, failed; /* tasks */
+	uint64_t ended, fetched, failed; /* These count tasks. */
 };
 
 static int fetch_files(struct fetch *fetch, const struct attempt *attempt)

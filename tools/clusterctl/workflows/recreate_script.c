@@ -18,7 +18,7 @@ static void write_environment(const struct recreation *recreation, struct arena 
 		.process = slice_of(json_keep(arena, json_get(call, "process"))),
 		.key = &(struct executor_key){recreation->instance, recreation->ref,
 	                                      (uint64_t)json_get_number(call, "attempt")},
-		.in_image = true, /* which leaves PATH, HOME, USER and LOGNAME to the script */
+		.in_image = true, /* This leaves PATH, HOME, USER and LOGNAME to the script. */
 		.traceparent = "",
 		.lineage = json_keep(arena, json_get(call, "lineage")),
 	};

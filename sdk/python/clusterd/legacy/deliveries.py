@@ -23,7 +23,7 @@ def decoder(delivery: Delivery) -> Decode:
 
 def convert(delivery: Delivery, record: Mapping[str, Any] | None) -> Any:
     execution, data, source = delivery.execution, delivery.data, delivery.source
-    hints = delivery.hints if source is None or source.op == "signal" else []  # Only those have had a verdict.
+    hints = delivery.hints if source is None or source.op == "signal" else []  # Other values have no verdict.
     decode = functools.partial(_with_limits, decoder(delivery), execution.seq <= execution.after or bool(record))
     value = _decode_again(execution, data, decode, hints, record) if record else decode(data)
     misread = differences.lost_in_union(records_with_data(data, value), delivery.hints)

@@ -35,7 +35,7 @@ class Typed(Marked):
 
 
 class UnsetTyped(Unset, Typed):
-    """Both."""
+    """The name of a field that was not set, and was sent in its declared type."""
 
 
 class PartialKey(str):

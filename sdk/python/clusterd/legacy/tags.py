@@ -144,7 +144,7 @@ def _class_path(kind: Any) -> list[Any]:
 def _attributes(record: Any) -> list[Any]:
     others = {}
     for name, value in records.other_attributes(record, records.field_values(record)).items():
-        with contextlib.suppress(TypeError, ValueError, RecursionError):  # Such as a lock, which it creates itself.
+        with contextlib.suppress(TypeError, ValueError, RecursionError):  # The record makes its own locks.
             others[name] = to_json(value, EXACT)
     return [_class_path(type(record)), _members(record, EXACT), others]
 
@@ -156,7 +156,7 @@ def _from_attributes(content: list[Any], unreadable: list[str], scope: Mapping[s
         record, members = partial.blank_model(kind, from_tagged(members, scope)), {}
     else:
         try:
-            # For new fields, and for what was not recorded.
+            # The constructor supplies new fields, and what was not recorded.
             record = _build(kind, {**from_tagged(members, scope), UNREADABLE: unreadable})
         except Exception:
             record = object.__new__(kind)

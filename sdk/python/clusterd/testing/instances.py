@@ -28,7 +28,7 @@ class Message:
     types: Any
     answer: Callable[[Entry], object] | None = None
     restart: Callable[[], State] | None = None
-    redelivers: bool = False  # Once, and after any end. By default, it moves on after each completion.
+    redelivers: bool = False  # The signal moves on once, after any end, and not after each completion.
     has_moved: bool = False
     has_returned: bool = False
     began: bool = False  # Its start has created its instance.
@@ -97,7 +97,7 @@ class State:
     id: int
     execution: Execution
     queue: str | None = None
-    arguments: Entry = dataclasses.field(default_factory=dict)  # As `carried` gives them.
+    arguments: Entry = dataclasses.field(default_factory=dict)  # They have the form that `carried` returns.
     started_ms: int = 0
     due_ms: int = 0
     journal: list[dict[str, Any]] = dataclasses.field(default_factory=list)

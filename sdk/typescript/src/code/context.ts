@@ -154,7 +154,7 @@ export class Context<Args = object> {
     const operation = new Pending<unknown>((resolve, reject) => ((settle = resolve), (fail = reject)));
     const reject = (error: unknown) => {
       if (operation.readers === undefined) noteBirth((operation.unseen = error), false);
-      scopes.run({ player: execution }, fail, error); // For strays.ts.
+      scopes.run({ player: execution }, fail, error); // strays.ts needs this scope.
     };
     const resolve = (outcome: Success) => {
       if (op === "signal") (execution.unread ??= new Unread()).receive(outcome, operation);

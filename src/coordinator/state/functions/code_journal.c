@@ -310,7 +310,7 @@ int journal_raise_cancel(struct machine *machine, struct code_state *state)
 
 struct page {
 	uint64_t id;
-	struct slice prefix; /* of the instance's namespace */
+	struct slice prefix; /* This is the prefix of the instance's namespace. */
 	struct code_numbers numbers;
 	struct json_writer json;
 	size_t end; /* of the buffer, at which the page is full */

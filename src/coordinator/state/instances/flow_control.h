@@ -6,8 +6,8 @@
 
 /* The instance that takes the place of a new one. */
 struct stand_in {
-	uint64_t id;  /* 0: there is none, and the caller must insert a new instance next. */
-	bool skipped; /* Otherwise the start was debounced. */
+	uint64_t id;  /* If this is 0, the caller must insert a new instance next. */
+	bool skipped; /* The start was skipped, and not debounced. */
 };
 
 /* Fails if the options of a start conflict with the declaration. */

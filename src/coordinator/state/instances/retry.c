@@ -27,7 +27,7 @@
 struct reopening {
 	struct machine *machine;
 	struct running *running;
-	bool early; /* a signal has come that is waited for */
+	bool early; /* A signal has already come for a reopened wait. */
 	int code;
 };
 
@@ -37,7 +37,7 @@ static int reopen_row(void *context, const struct catalog_call *row)
 	struct machine *machine = reopening->machine;
 	const struct call_options *options = NULL;
 	enum instance_stop_kind stop = INSTANCE_STOP_NONE;
-	/* Not one whose failure was caught, or that has lost a race. */
+	/* A call is not reopened if its failure was caught, or if it has lost a race. */
 	if (reopening->running->workflow->scoped &&
 	    !instance_describe_call(reopening->running->engine, row->ref, &options, &stop))
 		return 0;
@@ -116,12 +116,12 @@ struct retried {
 	struct text *queue, *started_by;
 	msec started_ms, due_ms;
 	uint32_t step;
-	bool stays;            /* on its build */
+	bool stays;            /* The instance stays on its build. */
 	struct buffer changes; /* see retry_versions_write */
 	bool has_new_queue;    /* The catalog does not have `queue` yet. */
 };
 
-/* Steps that were made have kept to their limits, and so come out the same under larger ones: but not with another window. */
+/* Raises the limits, which cannot change the steps already made. The window stays, because another one could. */
 static bool limits_grow(const struct machine *machine, struct instance_limits *limits)
 {
 	const struct instance_limits now = machine_limits(machine);
@@ -141,7 +141,7 @@ bool machine_has_more_for(struct machine *machine, uint64_t id)
 	       limits_grow(machine, &limits);
 }
 
-/* Reads what is to be retried; ret->workflow NULL: refused, the answer is set. */
+/* Reads what is to be retried. After a refusal, ret->workflow is NULL and the answer is set. */
 static int read_retried(struct machine *machine, const Log__Entry *command, struct retried *ret,
                         struct answer *ret_answer)
 {

@@ -594,7 +594,7 @@ int apply_starts(struct machine *machine, const Log__Entry *command, struct answ
 			code = apply_in_scope(machine, &one, start_for_client, &answer, error);
 		write_answer(&json, &answer);
 		text_release(answer.text);
-		start.warning = BYTES(""); /* Once is enough. */
+		start.warning = BYTES(""); /* Only the first start carries the warning. */
 	}
 	json_end_array(&json);
 	json_end_object(&json);
