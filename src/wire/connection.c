@@ -111,8 +111,13 @@ struct connection_purpose connection_purpose(const struct connection *connection
 /* Fills in what this node says of itself. */
 static void introduce(const struct connection *connection, Clusterd__Wire__Introduction *introduction)
 {
+	/* Without these two fields, a node before release 0.11 hangs up before it says which release it has. The
+	 * cluster could then not tell the operator to upgrade that node. */
+	static unsigned char nonce[32];
 	const struct connection_node *node = connection->config->node;
 	clusterd__wire__introduction__init(introduction);
+	introduction->nonce = (ProtobufCBinaryData){sizeof nonce, nonce};
+	introduction->has_secret = true;
 	introduction->node = node->id;
 	introduction->generation = node->generation;
 	introduction->process = node->process;
