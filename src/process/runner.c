@@ -395,6 +395,10 @@ static void begin_watching(struct runner_command *command, const struct launch *
 		close_file(&command->streams[STDERR_FILENO]);
 }
 
+static void ignore_end(void *, pid_t, int)
+{
+}
+
 static bool start(struct runner_command *command)
 {
 	const struct order_file *order = &command->order;
@@ -432,6 +436,11 @@ static bool start(struct runner_command *command)
 		waitpid(pid, nullptr, 0);
 	not_started_because(command, failure, text);
 	command->is_last = settings->has_secrets || command->exit.refused;
+	if (!descendants_reap(ignore_end, nullptr)) { /* A sandbox that fails may already have helpers. */
+		command->is_last = true;
+		cgroup_kill(self.cgroup);
+		descendants_end(ignore_end, nullptr);
+	}
 	return false;
 }
 

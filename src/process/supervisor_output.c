@@ -125,6 +125,7 @@ uint32_t outputs_mask_file(struct output *outputs, size_t count, int file, const
 void output_end(struct output *output)
 {
 	struct buffer rest = BUFFER_EMPTY;
+	explicit_bzero(chunk, sizeof chunk); /* The runner may go on to another program. */
 	if (output->mask == NULL)
 		return;
 	mask_stream_end(output->mask, &rest);

@@ -40,6 +40,13 @@ void account_share_lookups(void)
 	known = page != MAP_FAILED ? page : NULL;
 }
 
+void account_stop_sharing(void)
+{
+	if (known != NULL)
+		munmap(known, sizeof *known);
+	known = NULL;
+}
+
 static bool recall(struct isolated *isolated)
 {
 	if (known == NULL || monotonic_ms() >= known->until || !slice_is(isolated->request.user, known->name))

@@ -61,6 +61,8 @@ void account_choose(const struct isolation_request *request, struct account *acc
 void account_find(struct isolated *isolated);
 /* The parent calls this before it forks, so that its children need not all look up the same user. */
 void account_share_lookups(void);
+/* A forked child calls this before it changes its user, so that it shares no memory with its parent. */
+void account_stop_sharing(void);
 /* Makes the account the owner of the working directory, which nothing may have run in yet. */
 void account_give_directory(const struct isolated *isolated);
 /* Makes it the owner of the standard pipes, so that it can open /dev/stdout. */

@@ -7,6 +7,7 @@
 #include "sandbox/internal.h"
 
 #include "os/clock.h"
+#include "os/file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -15,6 +16,7 @@
 #include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
@@ -101,14 +103,16 @@ static _Noreturn void isolate(const struct launch *launch, struct isolated *isol
 	isolated->directory = directory;
 	if (request->cgroup.size != 0)
 		join_cgroup(request->cgroup.data);
+	if (!request->is_trial && !request->person.is_set && request->image.size == 0)
+		account_find(isolated);
+	if (isolated->report >= 0)
+		account_stop_sharing();
 	if (request->is_trial)
 		try_hiding(isolated);
 	if (request->person.is_set)
 		personal_execute(isolated);
 	if (request->image.size != 0)
 		image_open(isolated);
-	else
-		account_find(isolated);
 	if (request->person.uid != 0 && isolated->account.uid != request->person.uid)
 		isolated_fail(isolated, 0, OTHER_UID_FORMAT, request->user.data, isolated->account.uid,
 		              request->person.uid);
@@ -160,6 +164,19 @@ static void isolate_in_time(const struct launch *launch, void *context)
 	isolate(launch, context);
 }
 
+/* The time alone does not tell, because the runner may have been suspended since. */
+static bool has_executed(pid_t pid)
+{
+	constexpr unsigned long PF_FORKNOEXEC = 0x40;
+	char path[32], text[512] = "";
+	snprintf(path, sizeof path, "/proc/%d/stat", (int)pid);
+	file_read_start(AT_FDCWD, path, text, sizeof text - 1);
+	const char *field = strrchr(text, ')');
+	for (int i = 0; i < 7 && field != nullptr; i++) /* The flags are the seventh field after the name. */
+		field = strchr(field + 1, ' ');
+	return field != nullptr && (strtoul(field, nullptr, 10) & PF_FORKNOEXEC) == 0;
+}
+
 static pid_t start_in_shared_memory(const struct launch *launch, struct isolated *isolated, int *ret_failure)
 {
 	const msec began = monotonic_ms();
@@ -169,7 +186,7 @@ static pid_t start_in_shared_memory(const struct launch *launch, struct isolated
 	pid_t pid = launch_vfork(launch, isolate_in_time, isolated);
 	*ret_failure = pid < 0 ? errno : last_report.failure;
 	prctl(PR_SET_DUMPABLE, dumpable);
-	if (*ret_failure == 0 && monotonic_ms() - began >= (msec)START_SECONDS * 1000)
+	if (*ret_failure == 0 && monotonic_ms() - began >= (msec)START_SECONDS * 1000 && !has_executed(pid))
 		*ret_failure = time_out(pid, &isolated->request.person);
 	return pid;
 }

@@ -338,6 +338,7 @@ static int start(struct guest *guest, const Clusterd__Wire__BeginExec *body, con
 			.terminal = body->terminal != NULL,
 			.directory = work,
 			.without_group = true,
+			.no_core_dumps = true,
 		};
 		isolation.attended = true;
 		isolation.cgroup = slice_of(grouped ? group : "");

@@ -127,7 +127,8 @@ static int execute(struct task *task, struct error *error)
 	struct arena arena = {0};
 	char *work = mem_format("%s/work", task->directory);
 	const char **env = task_environment(task, work, &arena);
-	if (!order->call->is_step) /* The variables of a step have its arguments, which the node does not store. */
+	/* The variables of a step have its arguments, which the node does not store. A backup gets others. */
+	if (!order->call->is_step && !task_is_backup(task))
 		keep_check_env(task, env);
 	const char *stdout_path = NULL;
 	if ((code = fill_directory(task, work, error)) == 0 && order->call->outputs.len != 0)

@@ -22,6 +22,7 @@ done
 kill_member c
 start c
 until_true "the task is adopted" eval '[ "$(there)" = state ]'
+same "it cannot write them to a core file" "$(of a exec web sh -c 'ulimit -H -c' </dev/null)" 0
 same "its secrets outlast a restart of the node" "$(of a exec web sh -c 'echo $GREETING $WORD' </dev/null)" "hello hunter2-long"
 same "and are not on its disk" "$(grep -rlsa hunter2-long "$work/c")" ""
 same "the command knows its user" "$(of a exec web sh -c 'echo $USER $LOGNAME' </dev/null)" "$(of a exec web sh -c 'echo $(id -un; id -un)' </dev/null)"
