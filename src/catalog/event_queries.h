@@ -36,16 +36,17 @@
 	"  (SELECT max(id) FROM (SELECT id FROM pi_instance WHERE id >= later.id - 1 AND state <> 'expired'" \
 	"   ORDER BY id LIMIT ?2 + 1)) FROM later)," \
 	" candidate(id) AS (" \
-	"  SELECT id FROM " instances " INDEXED BY pi_instance_finished WHERE finished_ms IS NULL" \
+	"  SELECT id FROM " instances " WHERE finished_ms IS NULL" \
 	"   AND id <= coalesce((SELECT last FROM bounds), id) UNION ALL" \
-	"  SELECT id FROM " instances " INDEXED BY pi_instance_finished WHERE finished_ms >= (SELECT since FROM bounds)" \
+	"  SELECT id FROM " instances " WHERE finished_ms >= (SELECT since FROM bounds)" \
 	"   AND id <= coalesce((SELECT last FROM bounds), id))," \
 	" page(id, position) AS MATERIALIZED (SELECT id, seq FROM candidate CROSS JOIN pi_history" \
 	"  WHERE instance = id AND seq > CAST(?1 AS INTEGER) ORDER BY seq LIMIT ?2)" \
 	" SELECT " columns " FROM page CROSS JOIN pi_event WHERE instance = id AND seq = position"
-#define EVENTS_OF_ALL_WITH(columns) EVENTS_OF_PAGE("main.pi_instance", columns) " ORDER BY seq"
+#define INSTANCES_BY_END "main.pi_instance INDEXED BY pi_instance_finished"
+#define EVENTS_OF_ALL_WITH(columns) EVENTS_OF_PAGE(INSTANCES_BY_END, columns) " ORDER BY seq"
 #define EVENTS_OF_ALL EVENTS_OF_ALL_WITH(EVENT_COLUMNS)
-/* The role `view` and the callers in a namespace cannot name the schema `main`. */
+/* The role `view` and the callers in a namespace cannot name the schema `main`, or an index of a view. */
 #define PUBLIC_EVENTS_OF_ALL EVENTS_OF_PAGE("pi_instance", EVENT_COLUMNS) " ORDER BY seq"
 
 /* The key with which an event's instance started. Releases before 0.7 did not record that, so its present key is used. */
@@ -57,7 +58,7 @@
 /* The first ?2 events after ?1 with their keys, including those of deleted instances (tables/unpublished.h). While an
  * instance is being deleted, an event can be in both tables. */
 #define EVENTS_TO_PUBLISH \
-	EVENTS_OF_PAGE("main.pi_instance", EVENT_COLUMNS ", " EVENT_INSTANCE_KEY) \
+	EVENTS_OF_PAGE(INSTANCES_BY_END, EVENT_COLUMNS ", " EVENT_INSTANCE_KEY) \
 	" AND position NOT IN (SELECT seq FROM unpublished_event)" \
 	" UNION ALL SELECT " EVENT_COLUMNS ", instance_key FROM unpublished_event WHERE seq > CAST(?1 AS INTEGER)" \
 	" ORDER BY seq LIMIT ?2"

@@ -161,7 +161,11 @@ class Scopes(NodeTest):
             self.ok(node, f"DELETE {path}")
 
     def test_the_stream_of_all_events_has_only_its_own(self) -> None:
-        connection = self.agent.send("GET", "/v1/events?after=0", None, {"Authorization": f"Bearer {self.app}"})
+        for prefix in "", "/ns/default":
+            self.check_own_events(f"{prefix}/v1/events?after=0")
+
+    def check_own_events(self, path: str) -> None:
+        connection = self.agent.send("GET", path, None, {"Authorization": f"Bearer {self.app}"})
         self.addCleanup(connection.close)
         stream = connection.getresponse()
         other = self.leader.post("/v1/workflows/Carts/start")["id"]
