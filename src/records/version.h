@@ -227,6 +227,7 @@ enum {
 	FEATURE_LEFT_VOLUMES = 13, /* The leader decides whether a registration may leave a volume behind. */
 	FEATURE_OWN_JOBS = 13,     /* The nodes write the definitions of backups, the ingress and notices. */
 	FEATURE_SERIAL_RUNS = 13,  /* The debounced runs of one value do not overlap, and an outdated one is not retried. */
+	FEATURE_HIDDEN_JOBS = 13,  /* The plan of a change names no job of another namespace. */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

@@ -107,6 +107,14 @@ class LeftVolumes(NodeTest):
         self.assertEqual(self.holder.request("POST", "/v1/projects/web/up" + query, text).status, 409)
         self.holder.post("/v1/projects/web/up?abandon_volumes=old", service("a", "new"))
 
+    def test_a_plan_names_no_job_of_another_namespace(self) -> None:
+        def job(name: str) -> str:
+            return f'job {name} {{ {QUICK}  exec = ["sleep", "300"]  ports = {{http: 39871}} }}'
+
+        self.ctl("job", "run", text=job("payroll"))
+        plan = self.ctl("--namespace", "other", "apply", "-p", "p", "--dry-run", text=job("guest"), code=1)
+        self.assertIn("job of another namespace has it too", plan)
+
     def test_a_taken_route(self) -> None:
         def job(name: str, path: str) -> str:
             return (f'job {name} {{ {QUICK}  exec = ["sleep", "300"]  ports = ["http"]'

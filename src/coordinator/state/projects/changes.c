@@ -5,6 +5,7 @@
 #include "catalog/tables/jobs/job_volumes.h"
 #include "coordinator/state/jobs/internal.h"
 #include "coordinator/state/owners.h"
+#include "records/namespace.h"
 #include "workflow/jobs/route.h"
 
 #define REFUSALS_SHOWN 50
@@ -199,13 +200,16 @@ static struct name_map find_holders(struct writer *writer, item_key *key)
 static void write_conflict(struct writer *writer, item_key *key, const struct definition *job,
                            const struct definition *holder)
 {
-	struct slice project = owner_of_name(writer->machine, holder->name).name;
-	json_write_slice(writer->json, "conflicts_with", holder->name);
+	bool is_hidden = writer->machine->version >= FEATURE_HIDDEN_JOBS &&
+	                 !names_share_namespace(holder->name, job->name);
+	struct slice name = is_hidden ? SLICE("of another namespace") : holder->name;
+	struct slice project = is_hidden ? SLICE("") : owner_of_name(writer->machine, holder->name).name;
+	json_write_slice(writer->json, "conflicts_with", name);
 	if (key == route_key && writer->changes->refuses_routes)
 		changes_refuse(writer->changes,
 		               "the route %s of job %.*s is also that of job %.*s%s%.*s; give one of them another host "
 		               "or path%s",
-		               buffer_string(&writer->key), SLICE_ARGS(job->name), SLICE_ARGS(holder->name),
+		               buffer_string(&writer->key), SLICE_ARGS(job->name), SLICE_ARGS(name),
 		               project.size != 0 ? " in the project " : "", SLICE_ARGS(project),
 		               job->job->project.size != 0
 		                       ? ". After `compose stop`, `compose start` gives a service its route back"

@@ -7,7 +7,8 @@
 #include "coordinator/state/projects/guard.h"
 #include "coordinator/state/projects/projects.h"
 
-constexpr msec ANSWER_TIMEOUT_MS = 20000;
+constexpr msec MEASURE_TIMEOUT_MS = 3000; /* An empty volume is measured at once, and the client must not give up. */
+constexpr msec COMPARE_TIMEOUT_MS = 20000;
 constexpr msec ANSWERS_KEPT_MS = 60000;
 
 struct question {
@@ -37,7 +38,7 @@ static void ask(struct node *node, struct survey *survey)
 {
 	Clusterd__Wire__Request message = CLUSTERD__WIRE__REQUEST__INIT;
 	Clusterd__Wire__VolumeFiles volume = survey->questions[survey->answered].volume;
-	message.timeout_ms = ANSWER_TIMEOUT_MS;
+	message.timeout_ms = is_shared(&volume) ? COMPARE_TIMEOUT_MS : MEASURE_TIMEOUT_MS;
 	message.body_case = CLUSTERD__WIRE__REQUEST__BODY_MEASURE_VOLUME;
 	message.measure_volume = &volume;
 	if (is_shared(&volume)) { /* The files of an import can be brought again, so they do not count. */
