@@ -184,7 +184,8 @@ static void review_single(struct review *review, const struct allocation *alloca
 	review->progress.stranded += outdated && job_kind(review->job) == JOB_SYSTEM &&
 	                    (!use->eligible || use->drain != DRAIN_NONE);
 	review->in_flux = review->in_flux || is_draining(review, allocation);
-	if (!placing_stays(review->placing, allocation) || !use->alive)
+	/* A task on an unreachable node is not replaced, because that node could not keep room for its successor. */
+	if (!placing_stays(review->placing, allocation) || !use->alive || !contact_has(review->node, use->id))
 		review->busy++;
 	else if ((outdated && review->rolling) || is_draining(review, allocation) || is_stale(review, allocation) ||
 	         group_awaits_room(review->job))
