@@ -226,7 +226,7 @@ enum {
 	FEATURE_COMPOSE_MODE = 13, /* A project's COMPOSE_MODE_KEY does not keep its namespace from being deleted. */
 	FEATURE_LEFT_VOLUMES = 13, /* The leader decides whether a registration may leave a volume behind. */
 	FEATURE_OWN_JOBS = 13,     /* The nodes write the definitions of backups, the ingress and notices. */
-	FEATURE_SERIAL_RUNS = 13,  /* The debounced runs of one value do not overlap, and an outdated one is not retried. */
+	FEATURE_SERIAL_RUNS = 13,  /* The debounced runs of one value do not overlap. */
 	FEATURE_HIDDEN_JOBS = 13,  /* The plan of a change names no job of another namespace. */
 };
 

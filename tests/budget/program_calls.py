@@ -26,8 +26,9 @@ SOURCES = {
     "step": f"""process Nothing(n: Number) -> () {{ exec = ["/bin/true", "step"]  retries = 0 }}
                 workflow Main() -> [()] {{ each n in range({COUNT}) {{ Nothing(n) }} }}""",
     "task": f"""job nothing {{ count = {COUNT}  cpu = 1  exec = ["/bin/true", "task"] }}""",
-    "step with resources": f"""process Reserved(n: Number) -> () {{ exec = ["/bin/true", "step with resources"]  cpu = 1 }}
-                               workflow Main() -> [()] {{ each n in range({COUNT}) {{ Reserved(n) }} }}""",
+    "step with resources": f"""
+        process Reserved(n: Number) -> () {{ exec = ["/bin/true", "step with resources"]  cpu = 1 }}
+        workflow Main() -> [()] {{ each n in range({COUNT}) {{ Reserved(n) }} }}""",
 }
 COMMANDS = {"step": ["run"], "task": ["job", "run", "--wait"], "step with resources": ["run"]}
 

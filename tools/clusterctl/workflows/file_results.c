@@ -356,7 +356,8 @@ int await_end_with_files(struct context *context, uint64_t id, const struct argu
 	if (shape.size != 0 && decode_result(context, &result, &is_encrypted) != 0)
 		return report(context);
 	if (is_encrypted)
-		return FAIL_WITH(EXIT_FAILED, "the result is encrypted, so only an SDK with its codec can download its files");
+		return FAIL_WITH(EXIT_FAILED,
+		                 "the result is encrypted, so only an SDK with its codec can download its files");
 	if (save_result(context, shape, result, tree, true) != 0 ||
 	    save_result(context, shape, result, flat, false) != 0)
 		return report_download(context, id);
