@@ -230,6 +230,7 @@ same "and the task's token" "$(beside 'clusterctl kv get key')" text
 [ "$mode" != root ] || same "with a work user, the work of admin has it too" "$(step ctl 'env = {B: "1"}' 'id -un')" bin
 if [ "$mode" = root ] && can_sandbox; then
 	same "and a shared volume of nobody" "$(task ci "$shared" 'echo newer >>/common/file && id -un')" bin
+	ctl volume delete all-jobs common >/dev/null || fail "cannot delete the shared volume"
 fi
 stop_node
 start_node --trust-all
