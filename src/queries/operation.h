@@ -12,7 +12,7 @@
 
 struct operation_result {
 	int code;                                 /* This is 0 or an ERR_ code. */
-	const char *error;                        /* This is the text of that code. */
+	const char *error;                        /* This is the message of the error. */
 	const Clusterd__Wire__Response *response; /* This and the payload exist only without an error. */
 	struct slice payload;
 };

@@ -33,7 +33,7 @@ enum request_reach {
 
 /* The tokens that may send a request although their role lacks its permission. Each is a bit. */
 enum request_tokens {
-	FOR_ROLES = 1 << 0,    /* This stands for none of the others. */
+	FOR_ROLES = 1 << 0,    /* No scoped, personal or link token may send the request. */
 	FOR_APP = 1 << 1,      /* the role `app` */
 	FOR_APP_TASK = 1 << 2, /* a task with that role, whose job has `keys` */
 	FOR_WORKER = 1 << 3,   /* the role `work` with a scope, unless it is the next */

@@ -111,7 +111,7 @@ class Boundaries(NodeTest):
 
     @classmethod
     def call(cls, token: str, method: str, path: str, body: Any = None) -> tuple[int, bytes]:
-        """Of an endless stream, this returns only the status."""
+        """For an endless stream, this returns only the status."""
         text = body if body is None or isinstance(body, str) else json.dumps(body)
         cls.connection.request(method, path, text, {"Authorization": f"Bearer {token}"})
         response = cls.connection.getresponse()

@@ -1,6 +1,6 @@
 /* Decides what the node keeps of a task that has ended. The output of a batch job lasts as long as the job. So does the
- * working directory of a submitted program, which has no other place for its results. Of any other task, only the log of a
- * failure is held. */
+ * working directory of a submitted program, which has no other place for its results. Any other task keeps only
+ * the log of a failure. */
 #include "executor/tasks/allocations_internal.h"
 
 #include "base/memory.h"

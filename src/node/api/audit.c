@@ -38,7 +38,7 @@ static const char *audited_key(const Clusterd__Wire__Transact *body)
 	return NULL;
 }
 
-/* Of the dispatches, only a restore of files needs the admin role. */
+/* A dispatch is audited only if it needs the admin role, as a restore of files does. */
 const char *audit_dispatch(const struct request *request, const char *action)
 {
 	return request_permission(request->message) == PERMISSION_ADMIN ? action : NULL;

@@ -34,7 +34,7 @@ struct request_handler {
 	bool is_open_to_default;
 	/* If it concerns the cluster, it is refused even when the chosen namespace is `default`. */
 	bool changes_all_namespaces;
-	/* It concerns the cluster, but adds to the chosen namespace, which must therefore exist afterwards. */
+	/* The request concerns the cluster, but adds to the chosen namespace, which must therefore exist afterwards. */
 	bool creates_namespace;
 	/* With an action, the request is written to the audit table. `object` is the field of its body that names what it
 	 * acts on, never one with a value; NULL: the node that serves it. */

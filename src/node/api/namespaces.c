@@ -15,7 +15,7 @@
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
 #define ONLY_ITS_USER "permission denied: only its user and the role admin can change the namespace %.*s"
 
-/* Of the requests of a personal token, only these act on the namespace of its user. */
+/* A personal token acts on its user's namespace only with the requests of pipelines. */
 static bool is_of_pipeline(const Clusterd__Wire__Request *message)
 {
 	return (request_type_of(message)->tokens & FOR_PIPELINE) != 0;
