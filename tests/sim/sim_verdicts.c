@@ -308,7 +308,9 @@ static void sample_project(struct sim *sim, const struct machine *machine, const
 			object(service->job_name, "is blocked without a reason", job);
 		if (service->state != STEP_DONE)
 			continue;
-		if (project_step_stops(service) != (machine_job(machine, service->job) == NULL))
+		/* `start` keeps a service that an `up` has removed, and so has no version. */
+		bool is_absent = service->step == STEP_KEEP && service->target == 0 && service->version == 0;
+		if ((project_step_stops(service) || is_absent) != (machine_job(machine, service->job) == NULL))
 			object(service->job_name, "has not been started or stopped", job);
 		if (job != NULL && project_step_updates(service) && job->definition->version != service->target &&
 		    !says_why_not(job))
