@@ -14,6 +14,7 @@
 struct state {
 	uint32_t child; /* the first one; ROOT: none */
 	uint32_t sibling;
+	uint32_t parent;
 	uint32_t fallback; /* the state of the longest proper suffix */
 	uint32_t depth;
 	uint32_t match; /* the size of the longest pattern that ends here, or 0 */
@@ -29,6 +30,7 @@ struct mask {
 	struct state *states;
 	size_t count;
 	size_t capacity;
+	struct mask *backwards; /* It has each pattern in reverse, and is made on demand. */
 };
 
 /* Offsets count from the start of the stream. */
@@ -81,8 +83,10 @@ static void add_pattern(struct mask *mask, struct slice pattern)
 		if (child == ROOT) {
 			mem_grow(mask->states, mask->capacity, mask->count + 1);
 			child = (uint32_t)mask->count++;
-			mask->states[child] = (struct state){
-				.sibling = mask->states[state].child, .depth = (uint32_t)i + 1, .byte = byte};
+			mask->states[child] = (struct state){.sibling = mask->states[state].child,
+			                                     .parent = state,
+			                                     .depth = (uint32_t)i + 1,
+			                                     .byte = byte};
 			mask->states[state].child = child;
 			if (state == ROOT)
 				mask->first[byte] = child;
@@ -159,6 +163,7 @@ void mask_release(struct mask *mask)
 {
 	if (mask == NULL || --mask->references > 0)
 		return;
+	mask_release(mask->backwards);
 	mem_free(mask->states);
 	mem_free(mask);
 }
@@ -377,4 +382,32 @@ int mask_text(struct mask *mask, struct slice text, struct buffer *out)
 	int found = stream->found;
 	mask_stream_destroy(stream);
 	return found;
+}
+
+static const struct mask *backwards_of(struct mask *mask)
+{
+	struct buffer pattern = BUFFER_EMPTY;
+	if (mask->backwards != nullptr)
+		return mask->backwards;
+	mask->backwards = mask_create(nullptr, 0);
+	for (uint32_t last = 1; last < mask->count; last++) {
+		if (mask->states[last].match != mask->states[last].depth)
+			continue;
+		buffer_clear(&pattern);
+		for (uint32_t state = last; state != ROOT; state = mask->states[state].parent)
+			buffer_append_char(&pattern, (char)mask->states[state].byte);
+		add_pattern(mask->backwards, buffer_slice(&pattern));
+	}
+	link_fallbacks(mask->backwards);
+	buffer_finish(&pattern);
+	return mask->backwards;
+}
+
+size_t mask_cut_value(struct mask *mask, struct slice text, bool at_start)
+{
+	const struct mask *automaton = at_start ? backwards_of(mask) : mask;
+	uint32_t state = ROOT;
+	for (size_t left = text.size < mask->longest ? text.size : mask->longest; left > 0; left--)
+		state = next_state(automaton, state, (unsigned char)text.data[at_start ? left - 1 : text.size - left]);
+	return automaton->states[state].depth >= TRIMMED_MIN ? automaton->states[state].depth : 0;
 }

@@ -17,6 +17,9 @@ struct mask *mask_create(const struct slice *values, size_t count);
 void mask_release(struct mask *mask); /* It lives on while it has streams. NULL is fine. */
 /* Appends the masked text. With a NULL mask, the text is appended unchanged. Returns as mask_stream_found. */
 int mask_text(struct mask *mask, struct slice text, struct buffer *out);
+/* For a text that has been cut at its start, or else at its end: how many bytes there can be the rest of a value. Fewer
+ * than 4 count as none. */
+size_t mask_cut_value(struct mask *mask, struct slice text, bool at_start);
 
 struct mask_stream *mask_stream_create(struct mask *mask);
 void mask_stream_destroy(struct mask_stream *stream); /* NULL is fine. */

@@ -41,6 +41,11 @@ static void close_step_log(void *log, bool failed)
 	step_log_close(log, failed);
 }
 
+static struct mask *task_mask(void *context, uint64_t allocation)
+{
+	return allocations_mask(((struct host *)context)->allocations, allocation);
+}
+
 /* Tasks get a port of their own, because they trust no certificate and cannot always reach the node's address. */
 static int open_for_tasks(struct host *host, uint16_t port, struct error *error)
 {
@@ -96,6 +101,8 @@ int host_open_http(struct host *host, uint64_t node_id, struct error *error)
 		.sync_times = &host->sync_times,
 		.apply_times = &host->apply_times,
 		.usage = usage_service_present(host->usage),
+		.context = host,
+		.task_mask = task_mask,
 	};
 	struct step_logs *logs = executor_logs(host->executor);
 	if (logs != NULL)

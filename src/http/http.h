@@ -16,6 +16,7 @@ static inline bool http_owns(uint64_t connection)
 }
 
 struct http;
+struct mask;
 
 /* Where the logs of workers go. `open` is NULL if none are kept. */
 struct http_step_logs {
@@ -39,6 +40,8 @@ struct http_options {
 	const struct histogram *apply_times;
 	const struct buffer *usage; /* the node's own response to ReadUsage, for the present */
 	struct http_step_logs logs;
+	void *context;
+	struct mask *(*task_mask)(void *context, uint64_t allocation); /* NULL if that task has no secrets here */
 };
 
 /* Returns ERR_EXISTS if the port is taken. */

@@ -4,7 +4,6 @@
 #include "workflow/code/answer.h"
 
 #define OPEN_LOGS_MAX 256 /* Each has a file descriptor. Further ones are closed after each write. */
-#define ACTIVATION_REF_BIT 0x80000000u
 
 static void close_log(struct http *http, struct worker_log *log)
 {

@@ -84,7 +84,7 @@ static void read_exception(struct exchange *exchange, const struct parameter_val
 static struct result *parse_result(struct exchange *exchange, struct slice object)
 {
 	struct parameter_value members[RESULT_MEMBERS] = {0};
-	if (!parameters_of_object(exchange, result_members, object, members))
+	if (!parameters_of_object(exchange, result_members, worker_report_masked(exchange, object), members))
 		return NULL;
 	const struct call_name *name = read_name(exchange, members[RESULT_CALL].text);
 	if (name == NULL)
@@ -113,6 +113,8 @@ static struct result *parse_result(struct exchange *exchange, struct slice objec
 	result->payload = members[RESULT_OUTPUT].text;
 	if (result->message.failed)
 		read_exception(exchange, members, result);
+	else if ((name->ref & ACTIVATION_REF_BIT) != 0)
+		result->payload = worker_report_masked(exchange, result->payload);
 	if (message_fits(FRAME_RESULT, &result->message.base, result->payload))
 		return result;
 	reply_error(exchange, ERR_LIMIT, "a result is too large to be passed between nodes");
@@ -141,7 +143,7 @@ static void *read_log(struct exchange *exchange, struct slice object)
 {
 	struct parameter_value members[3] = {0};
 	const struct call_name *name = NULL;
-	if (!parameters_of_object(exchange, log_members, object, members) ||
+	if (!parameters_of_object(exchange, log_members, worker_report_masked(exchange, object), members) ||
 	    (name = read_name(exchange, members[0].text)) == NULL)
 		return NULL;
 	struct log_text *log = arena_alloc(&exchange->arena, sizeof *log);

@@ -6,6 +6,7 @@
 #include "http/internal.h"
 
 #define ATTEMPT_NUMBER_MASK 0xFFFF /* the higher bits of an attempt are the term of the leader */
+#define ACTIVATION_REF_BIT 0x80000000u
 
 /* What a worker knows a call by. The receipt lets it continue on another node. */
 struct call_name {
@@ -23,6 +24,10 @@ uint64_t worker_id_of(const char *name);
 /* worker_poll.c */
 /* Returns false if it has responded with an error. */
 bool call_name_parse(struct exchange *exchange, struct slice text, struct call_name *ret_name);
+
+/* worker_secrets.c */
+/* Returns a result, a log or an activation's answer from a poll, with the secrets of the worker's task masked. */
+struct slice worker_report_masked(struct exchange *exchange, struct slice report);
 
 /* worker_endings.c. `list` is the worker's `taken`, `timed_out` or `cancel`, and `response` numbers its next response. */
 struct call_ending;

@@ -1,5 +1,7 @@
 """Which build an instance uses, the ways to move it, and the origin, logs, environment and reverts of builds."""
 
+import re
+import shutil
 import sqlite3
 import subprocess
 import unittest
@@ -7,7 +9,7 @@ from contextlib import closing
 from typing import Any
 
 from harness import CLUSTERD, Node, NodeTest, until
-from shop import PATIENCE, Shop
+from shop import HERE, PATIENCE, Shop
 
 SLEEPY = "count = {min: 0, max: 1}  idle = 300ms"
 
@@ -217,6 +219,24 @@ class Builds(NodeTest):
         shop.ctl("job", "env", "repairs", "1", "--reset", "NEEDS")
         self.assertEqual(shop.result(instance), ["one"] * 3)
         self.assertEqual(shop.column("env"), {1: '{"OTHER":"x"}', 2: None})
+
+    def test_the_node_masks_the_secrets_that_a_worker_does_not_know_of(self) -> None:
+        secret = 'Zq7"example/Passw0rd'
+        self.node.ok("PUT", "/v1/secrets/leaked", secret)
+        self.node.ok("PUT", "/v1/secrets/word", "message")
+        shop = self.shop("leaks", 'secrets = {KEY: "leaked", WORD: "word"}')
+        shutil.copy(HERE / "leaking_worker.py", shop.directory / "shop_worker.py")
+        shop.deploy("one")
+        instance = shop.start("Fails")
+        self.assertEqual(shop.outcome(instance)["state"], "failed")
+        logs = until(lambda: (text := shop.ctl("workflow", "logs", str(instance))).count("logged ***") == 3 and text)
+        history = self.node.get(f"/v1/instances/{instance}/history")
+        shown, calls = shop.ctl("workflow", "show", str(instance)), self.node.sql("SELECT * FROM pi_call")
+        seen = re.sub("[xyz]{9,}", "", f"{logs} {history} {shown} {calls}")
+        self.assertIn("*** [...] ***", seen)
+        self.assertIn("{'***': ['***']} cause ***", seen)
+        self.assertNotRegex(seen, "Zq7|w0rd")
+        self.assertEqual(shop.result(shop.start("Returns")), {"error": "message"})
 
     def test_the_logs_of_a_crashing_build_are_those_of_its_last_crash(self) -> None:
         shop = self.shop("again")

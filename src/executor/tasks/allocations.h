@@ -22,6 +22,7 @@
  * (why it was stopped, when this node wanted it). Acknowledged, it is at DIR/allocations/ended/ID, for the output. Only that of a submitted
  * job keeps its work/. */
 struct allocations;
+struct mask;
 struct secret;
 
 struct allocations_handler {
@@ -119,6 +120,8 @@ struct supervised_streams;
 int allocations_attach(struct allocations *allocations, uint64_t id, const struct supervised_streams *streams,
                        struct error *error);
 bool allocations_has_ended(struct allocations *allocations, uint64_t id); /* or is unknown */
+/* Borrows the mask for a task's secrets. It is NULL if the task has none, or is unknown. */
+struct mask *allocations_mask(const struct allocations *allocations, uint64_t id);
 /* The directory of one whose command runs, and that command's process. ERR_NOT_FOUND, ERR_CONFLICT (it does not run). */
 int allocations_find_process(const struct allocations *allocations, uint64_t id, char *ret_path, size_t size,
                              int *ret_pid, struct error *error);

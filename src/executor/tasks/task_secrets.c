@@ -1,8 +1,8 @@
 /* The secrets of a task. The supervisor masks the task's output by itself, with or without a daemon. The daemon needs
- * the values for three other things: health checks and `exec` get them in their environment, a result file is masked with
- * them, and new values of a template's secrets are added to them. So it keeps them, encrypted, in the file
- * `secrets` of the task's directory, and has the same values after a restart. The file is encrypted again
- * whenever the cluster secret changes. */
+ * the values for three other things: health checks and `exec` get them in their environment, a result file and a
+ * worker's reports are masked with them, and new values of a template's secrets are added to them. So it keeps them,
+ * encrypted, in the file `secrets` of the task's directory, and has the same values after a restart. The file is
+ * encrypted again whenever the cluster secret changes. */
 #include "base/memory.h"
 #include "executor/files/file_io.h"
 #include "executor/tasks/allocations_internal.h"
@@ -124,6 +124,13 @@ bool task_secrets_are_masked(struct task *task)
 	bool masked = supervised_mask(task->supervised, entries_of(task, &arena));
 	arena_finish(&arena);
 	return masked;
+}
+
+struct mask *allocations_mask(const struct allocations *allocations, uint64_t id)
+{
+	const struct task *task;
+	HASH_FIND(hh, allocations->tasks, &id, sizeof id, task);
+	return task != nullptr ? secret_values_mask(task->secrets) : nullptr;
 }
 
 void task_secrets_remove(const struct task *task)

@@ -42,6 +42,20 @@ static void values_are_replaced(void **state)
 	check("aaaa", "", "aaa aaaaaaaaa", "aaa ***");
 }
 
+static void the_rest_of_a_value_is_found_beside_a_cut(void **state)
+{
+	(void)state;
+	struct mask *mask = mask_create((struct slice[]){SLICE("hunter2"), SLICE("first line\nsecond line")}, 2);
+	assert_int_equal(mask_cut_value(mask, SLICE("a hunhunte"), false), 5);
+	assert_int_equal(mask_cut_value(mask, SLICE("> secon"), false), 5);
+	assert_int_equal(mask_cut_value(mask, SLICE("ter2ter2 a"), true), 4);
+	assert_int_equal(mask_cut_value(mask, SLICE("st line>"), true), 7);
+	assert_int_equal(mask_cut_value(mask, SLICE("a hun"), false), 0);
+	assert_int_equal(mask_cut_value(mask, SLICE("hunte a"), true), 0);
+	assert_int_equal(mask_cut_value(mask, SLICE(""), true), 0);
+	mask_release(mask);
+}
+
 static void json_escapes_are_decoded(void **state)
 {
 	(void)state;
@@ -143,9 +157,13 @@ static void a_value_is_masked_across_a_switch(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(values_are_replaced),           cmocka_unit_test(json_escapes_are_decoded),
-		cmocka_unit_test(lines_are_masked_separately),   cmocka_unit_test(only_a_possible_start_is_held_back),
-		cmocka_unit_test(it_agrees_with_a_plain_search), cmocka_unit_test(a_value_is_masked_across_a_switch),
+		cmocka_unit_test(values_are_replaced),
+		cmocka_unit_test(the_rest_of_a_value_is_found_beside_a_cut),
+		cmocka_unit_test(json_escapes_are_decoded),
+		cmocka_unit_test(lines_are_masked_separately),
+		cmocka_unit_test(only_a_possible_start_is_held_back),
+		cmocka_unit_test(it_agrees_with_a_plain_search),
+		cmocka_unit_test(a_value_is_masked_across_a_switch),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
