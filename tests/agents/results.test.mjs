@@ -24,9 +24,10 @@ function settingsWith(execute) {
   return { model: new MockLanguageModelV4({ doGenerate }), tools, prompt: "pay", stopWhen: isStepCount(3) };
 }
 
-function runDurably(execute) {
+function runDurably(execute, context) {
   const worker = new Worker();
-  const agent = worker.workflow("Agent", async (ctx) => (await durable(ctx, generateText)(settingsWith(execute))).text);
+  const settings = () => ({ ...settingsWith(execute), toolsContext: context && { pay: context() } });
+  const agent = worker.workflow("Agent", async (ctx) => (await durable(ctx, generateText)(settings())).text);
   return new TestCluster(worker).run(agent);
 }
 
@@ -36,6 +37,13 @@ test("the model gets the same JSON as without the adapter", async () => {
   }
   for (const result of [new Payment(), [{ receipt: new URL("https://shop.example/1") }], { id: 1, save() {} }])
     assert.equal(await runDurably(() => result), (await generateText(settingsWith(() => result))).text);
+});
+
+test("a change of the context in an attempt that fails ends the run, and the tool is not repeated", async (t) => {
+  const execute = t.mock.fn((_, { context }) => Promise.reject(new Error(`payment ${++context.paid} failed`)));
+  const run = runDurably(execute, () => ({ paid: 0 }));
+  await assert.rejects(run, /changed paid in the agent's context, and then threw Error: payment 1 failed/);
+  assert.equal(execute.mock.callCount(), 1);
 });
 
 test("a result without JSON fails the run, and the tool is not repeated", async (t) => {

@@ -242,17 +242,15 @@ def test_the_result_and_the_requests_are_those_of_the_plain_framework(setup, scr
     assert "warning" not in setup.log(instance)
 
 
-def test_a_change_of_the_context_that_cannot_be_recorded_gets_a_warning(setup):
-    instance = setup.client.start("Durable", {"script": "transfer"})
-    setup.client.wait(instance, 180)
-    until(lambda: "warning: the tool transfer changed bank in the context" in setup.log(instance))
+def test_a_change_of_the_context_that_cannot_be_recorded_fails_the_instance(setup):
+    with pytest.raises(clusterd.WorkflowError, match="the tool transfer changed bank in the agent's context"):
+        setup.run("Durable", "transfer")
 
 
 @pytest.mark.parametrize("started", ["openai-responses"], indirect=True)
-def test_parallel_tools_that_change_one_field_get_a_warning(setup):
-    instance = setup.client.start("Durable", {"script": "identify,note"})
-    assert sorted(setup.client.wait(instance, 180)["notes"]) == ["identified", "noted"]
-    until(lambda: "and a parallel one both changed notes in the context" in setup.log(instance))
+def test_parallel_tools_that_change_one_field_fail_the_instance(setup):
+    with pytest.raises(clusterd.WorkflowError, match="changed notes in the agent's context, as did a parallel tool"):
+        setup.run("Durable", "identify,note")
 
 
 @pytest.mark.parametrize("headers", [{"Retry-After": "2"}, {"Retry-After-Ms": "2000", "Retry-After": "0"}])

@@ -102,6 +102,12 @@ test("a step's NonRetryableError matches its classes, and any other error only S
   assert.deepEqual(await caught(new SoldOut()), ["SoldOut", "BookingError", "NonRetryableError", "StepError"]);
   assert.deepEqual(await caught(new BookingError()), ["BookingError", "NonRetryableError", "StepError"]);
   assert.deepEqual(await caught(new TimeoutError()), ["StepError"]);
+  class Declined extends RangeError {}
+  class SlowBank extends TimeoutError {}
+  types.push(Declined, SlowBank, RangeError);
+  assert.deepEqual(await caught(new (class Expired extends Declined {})()), ["StepError", "Declined"]);
+  assert.deepEqual(await caught(new SlowBank()), ["StepError", "SlowBank"]);
+  assert.deepEqual(await caught(new (class TimeoutError extends Error {})()), ["StepError"]);
   const recorded = (traceback) => new StepError("book", "error", "BookingError", "", traceback);
   assert.deepEqual(matches(recorded("at book")), ["StepError"]);
   const ofPython = recorded("at book\nNot retried, as an instance of: shop.BookingError errors.NonRetryableError");

@@ -28,27 +28,20 @@ async function runsTasks(cluster) {
 
 test("a test cluster runs tasks", () => runsTasks(new TestCluster(worker)));
 
-test("a start warns once of each option that it ignores", async (t) => {
+test("an unknown option is refused before anything starts", async (t) => {
   const node = await startNode();
   t.after(node.stop);
   await node.serve(worker);
-  const { mock } = t.mock.method(console, "error", () => {});
-  for (const jobId of "ab") await node.client.start(add, { a: 1 }, { delay: 5, jobId, reuseKey: false });
-  await node.client.run(add, { a: 1 }, { attempts: 2, timeoutMs: 60_000 });
-  await node.client.signalWithStart(both, {}, { key: "both", signal: "go", value: 1, lifo: true });
-  await new TestCluster(worker).run(add, { a: 1 }, { backoff: 1 });
-  const names = mock.calls.flatMap((call) => /ignores the option (\w+)/.exec(call.arguments[0])?.[1] ?? []);
-  assert.deepEqual(names, ["delay", "jobId", "attempts", "lifo", "backoff"]);
-});
-
-test("constructors and transactions warn of the options that they ignore", async (t) => {
-  const { mock } = t.mock.method(console, "error", () => {});
-  const client = new Client({ url: "127.0.0.1:1", token: "none", retryForMs: 1 });
-  new Worker({ client, concurency: 2, maxCalls: 5 });
-  new Outbox({ query() {} }, { encryption: {} });
-  await assert.rejects(new Database({}).transact(() => {}, { isolationLevel: "serializable", key: "a" }));
-  const names = mock.calls.map((call) => /ignores the option (\w+)/.exec(call.arguments[0])?.[1]);
-  assert.deepEqual(names, ["url", "concurency", "encryption", "isolationLevel"]);
+  const refuses = (option, call) => assert.rejects(async () => call(), new RegExp(`has no option ${option};`));
+  await refuses("delay", () => node.client.start(add, { a: 1 }, { delay: 5, reuseKey: false }));
+  await refuses("attempts", () => node.client.run(add, { a: 1 }, { attempts: 2, timeoutMs: 60_000 }));
+  await refuses("lifo", () => node.client.signalWithStart(both, {}, { key: "both", signal: "go", lifo: true }));
+  await refuses("backoff", () => new TestCluster(worker).run(add, { a: 1 }, { backoff: 1 }));
+  await refuses("url", () => new Client({ url: "127.0.0.1:1", token: "none" }));
+  await refuses("concurency", () => new Worker({ concurency: 2, maxCalls: 5 }));
+  await refuses("encryption", () => new Outbox({ query() {} }, { encryption: {} }));
+  await refuses("isolationLevel", () => new Database({}).transact(() => {}, { isolationLevel: "serializable" }));
+  assert.deepEqual(await node.client.list(), []);
 });
 
 test("a node runs tasks", async (t) => {

@@ -1,4 +1,4 @@
-// Every public function warns of a surplus argument, and warns of or refuses an unknown option. The table of cases is
+// Every public function warns of a surplus argument, and refuses an unknown option. The table of cases is
 // the package's own type declarations, so a new function fails here until it has a row in signatures.ts.
 import assert from "node:assert/strict";
 import { realpathSync } from "node:fs";
@@ -77,8 +77,7 @@ test("each row has the parameters and the options that the types declare", () =>
   }
 });
 
-test("each function warns of a surplus argument, and does not ignore an unknown option in silence", async (t) => {
-  const printed = capture(t);
+test("each function refuses surplus and unknown options", async (t) => {
   const node = await sdk.startNode();
   t.after(node.stop);
   const worker = new sdk.Worker();
@@ -105,27 +104,25 @@ test("each function warns of a surplus argument, and does not ignore an unknown 
     "database.relay": [client, { signal: AbortSignal.abort() }],
   };
   const silent = [];
-  let position = 10; // It differs in each call, because the classes of errors share a warning.
   const attempt = ({ owner, name, count, options }) => {
     if (count === Infinity) return;
     const args = Array.from({ length: count }, (_, at) => given[`${owner}.${name}`]?.[at] ?? "A");
-    if (options) args[count - 1] = { ...given[`${owner}.${name}`]?.[count - 1], [`unknown${owner}${name}`]: 1 };
-    const before = printed().length;
-    const call = async () => {
-      args[++position] = "surplus";
+    const call = async (args) => {
       // A prototype has no state, so its method ends at once.
       const object = objects[owner];
       const target = options || Object.hasOwn(object ?? {}, name) ? object : undefined;
       const result = owner === "new" ? new sdk[name](...args) : (object ?? sdk)[name].apply(target, args);
       await (result?.next?.() ?? result);
     };
-    const ended = call().catch((error) => error);
-    const warned = printed().slice(before).join();
-    if (!warned.includes(`ignores argument ${position + 1};`)) silent.push(`surplus of ${owner}.${name}`);
-    if (!options || warned.includes(`unknown${owner}${name}`)) return;
-    const judge = (error) =>
-      String(error).includes(`has no option unknown${owner}${name}`) || silent.push(`${owner}.${name}`);
-    return ended.then(judge);
+    const judge = (text) => (error) => String(error).includes(text) || silent.push(`${owner}.${name} ${text}`);
+    const refuses = (text, args) => call(args).then(judge(text), judge(text));
+    const withOptions = (more) => args.with(-1, { ...given[`${owner}.${name}`]?.[count - 1], ...more });
+    const surplus = Object.assign(options ? withOptions() : [...args], { 10: { retries: 1 } });
+    if (typeof surplus[count - 1] === "string" && SIGNATURES[owner]?.[name]?.length) surplus[count - 1] = {};
+    return Promise.all([
+      refuses("has no argument 11;", surplus),
+      options && refuses("has no option unknown", withOptions({ unknown: 1 })),
+    ]);
   };
   const tried = new Set();
   const tryAll = (more) => {
@@ -151,18 +148,16 @@ test("each function warns of a surplus argument, and does not ignore an unknown 
   assert.deepEqual(tried, new Set(functions.map(({ owner }) => owner)));
 });
 
-test("a call with a mistake still works, and warns once", async (t) => {
+test("options for a call fail the function, and another surplus argument warns once", async (t) => {
   const printed = capture(t);
   const worker = new sdk.Worker();
   const double = worker.step("Double", ({ n }) => 2 * n);
-  const main = (ctx) => Promise.all([1, 2].map((n) => ctx.call(double, { n }, undefined, { retries: 5 })));
-  const instance = startFunction(main, { worker });
-  assert.deepEqual(await instance.result(), [2, 4]);
-  instance.cancel(1000);
-  assert.deepEqual(printed(), [
-    "warning: ctx.call() ignores argument 4; it takes 2",
-    "warning: instance.cancel() ignores argument 1, which must be an object of options",
-  ]);
+  const main = (ctx, { surplus }) => Promise.all([1, 2].map((n) => ctx.call(double, { n }, surplus)));
+  const [cluster, workflow] = [new sdk.TestCluster(worker), worker.workflow("Main", main)];
+  assert.deepEqual(await cluster.run(workflow, { surplus: 5 }), [2, 4]);
+  await assert.rejects(cluster.run(workflow, { surplus: { retries: 5 } }), /ctx.call\(\) has no argument 3; it takes 2/);
+  assert.throws(() => cluster.away(1, 1000), /needs an object of options as argument 2/);
+  assert.deepEqual(printed(), ["warning: ctx.call() has no argument 3; it takes 2"]);
 });
 
 test("a callback of an array, an undefined argument and a subclass of an error cause no warning", async (t) => {

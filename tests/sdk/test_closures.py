@@ -7,12 +7,14 @@ import dataclasses
 import datetime
 import functools
 import pickle
+import threading
 import typing
 import zoneinfo
 
 import clusterd
 import pytest
-from clusterd.testing import Simulation
+from clusterd.execution import replay
+from clusterd.testing import Node, Simulation
 
 worker = clusterd.Worker()
 tenant = contextvars.ContextVar("tenant")
@@ -181,17 +183,90 @@ async def refund(cents: int) -> int:
     return -cents
 
 
-def test_calling_a_step_directly_warns_once():
+def test_calling_a_step_directly_blocks_only_new_outcomes():
     async def direct(ctx):
-        return [charge(1), await ctx.sleep(1), charge(2), await refund(3)]
+        await ctx.sleep(charge(1))
+        try:
+            await refund(3)
+        except Exception:
+            return None
 
     async def recorded(ctx):
         return [await ctx.call(charge, 1), await ctx.run("charge", charge, 2), await ctx.run("refund", refund, 3)]
 
-    result, log = outcome(direct)
-    assert result == [1, None, 2, -3] and [line.split()[3] for line in log.splitlines()] == ["charge", "refund"]
+    with pytest.raises(clusterd.NondeterminismError, match=r"step charge directly at .*ctx.call\(charge, "):
+        outcome(direct)
+    execution, (start, result) = replay(clusterd.definitions.definition_of(direct, "workflow"), 1, [
+        {"type": "start", "seq": 1, "time_ms": 1, "args": {}, "first_ref": 1, "seed": ""},
+        {"type": "operation", "ref": 1, "op": "sleep", "name": "sleep"},
+        {"type": "result", "seq": 3, "time_ms": 2, "ref": 1, "value": None},
+    ], after=1)
+    execution.deliver(start)
+    with pytest.raises(clusterd.errors.Blocked, match="step refund directly"):
+        execution.deliver(result)
+    execution.drop()
     assert outcome(recorded) == ([1, 2, -3], "")
     assert pickle.loads(pickle.dumps(charge)) is charge and pickle.loads(pickle.dumps(worker)).definitions
+
+
+SHARED = {"rows": []}
+
+
+@pytest.mark.parametrize("change, named", [
+    ("rows.extend([1])", "rows"), ("index.update(a=2)", "index"), ("seen.add(1)", "seen"), ("add()", "rows"),
+    ("index['inner'].append(1)", "index"), ("large.pop()", "large"), ("given.clear()", "given"),
+    ("len(rows) + len(large)", None), ("index.update(a=1.0 * 1)", None), ("alias.append(1)", None),
+    ("SHARED['rows'].append(1)", None), ("setattr(order, 'order', 2)", None), ("groups['a']", None),
+])
+def test_a_run_that_changes_a_container_of_the_function_fails_the_instance(change, named):
+    source = f"""async def workflow(ctx, given):
+        rows, index, seen, large = [], dict(a=1, inner=[]), set(), [0] * 5000
+        alias, order, groups = SHARED["rows"], Refund(1), collections.defaultdict(list)
+        add = lambda: rows.append(1)
+        try:
+            await ctx.run("fetch", lambda: [{change}, 7][1])
+        except Exception:
+            pass
+        return "done"
+    """
+    exec(source, scope := dict(globals()))
+    test = Simulation()
+    if named:
+        with pytest.raises(clusterd.WorkflowError, match=f"the run fetch changed {named}, which belongs"):
+            test.run(scope["workflow"], [1])
+    else:
+        assert test.run(scope["workflow"], [1]) == "done"
+    assert test.steps == ["fetch"]
+
+
+def test_a_changed_container_on_a_node():
+    began, changed, attempts, serving = threading.Event(), threading.Event(), [], clusterd.Worker()
+
+    @serving.workflow
+    async def careless(ctx):
+        rows = []
+        await ctx.run("fetch", lambda: attempts.append(rows.append(1)), type=None)
+
+    @serving.workflow
+    async def careful(ctx):
+        rows = []
+        run = ctx.run("read", lambda: (began.set(), changed.wait(60), len(rows))[2])
+        rows.append(await ctx.signal("row"))
+        changed.set()
+        return await run
+
+    with Node() as node:
+        node.serve(serving)
+        instance = node.client.start(careless)
+        for _ in range(2):
+            with pytest.raises(clusterd.WorkflowError, match="the run fetch changed rows"):
+                node.client.wait(instance, 60)
+            node.client.retry(instance)
+        assert len(attempts) == 1
+        instance = node.client.start(careful)
+        assert began.wait(60)
+        node.client.signal(instance, "row", 1)
+        assert node.client.wait(instance, 60) == 1
 
 
 def test_the_error_of_a_background_task_is_logged_at_once():

@@ -294,10 +294,10 @@ def test_a_reference_counts_in_any_spelling_and_other_hashes_stay_private() -> N
             node.client._coder.seal_request(path, in_outbox, is_wrapped=True)
 
 
-@pytest.mark.parametrize("has_link, size, keys, warns", [
+@pytest.mark.parametrize("has_link, size, keys, fails", [
     (True, 16 * LARGE, (), True), (False, 16 * LARGE, (), False), (True, 20000, (), False),
     (True, 16 * LARGE, (NEW,), False)])
-def test_a_link_that_moves_to_a_plain_file_warns(has_link: bool, size: int, keys: tuple[str, ...], warns: bool) -> None:
+def test_a_link_never_moves_to_a_plain_file(has_link: bool, size: int, keys: tuple[str, ...], fails: bool) -> None:
     start = "import clusterd, sys; from clusterd.encryption import Encryption; _, text, size, *keys = sys.argv;" \
         "clusterd.Client(codec=Encryption(*keys) if keys else None).start('PyKeep', {'value': [text, 'x' * int(size)]})"
     with Node() as node, serving(node, "Py", *keys):
@@ -306,8 +306,8 @@ def test_a_link_that_moves_to_a_plain_file_warns(has_link: bool, size: int, keys
         for command in ([sys.executable, "-c", start, text, str(size), *keys],
                         ["node", os.environ["PROGRAM"], "refer", json.dumps(text), str(size)]):
             said = subprocess.run(command, env=environment(node, *keys), capture_output=True, text=True)
-            assert said.returncode == 0, said.stderr
-            assert ("a read token can use the link" in said.stderr) == warns
+            assert (said.returncode != 0) == fails, said.stderr
+            assert ("a read token could use the link" in said.stderr) == fails
             assert text not in said.stderr
 
 

@@ -1,4 +1,4 @@
-"""A function catches the NonRetryableError of a step by its class."""
+"""A function catches the error of a step by its class."""
 
 import pickle
 import sys
@@ -23,7 +23,23 @@ class SoldOut(BookingError):
         return f"{self.rooms} rooms"
 
 
-KINDS = [SoldOut, BookingError, clusterd.NonRetryableError, clusterd.StepError, TimeoutError]
+class Declined(ValueError):
+    def __init__(self, card: str, code: int) -> None:
+        super().__init__(f"{card}: {code}")
+
+
+class Expired(Declined, clusterd.RetryableError):
+    pass
+
+
+class SlowBank(TimeoutError):
+    pass
+
+
+KINDS = [
+    SoldOut, BookingError, clusterd.NonRetryableError, Expired, Declined, SlowBank, clusterd.StepError, TimeoutError,
+    ValueError, clusterd.RetryableError,
+]
 
 
 def matches(error: BaseException) -> list[str]:
@@ -34,6 +50,9 @@ def matches(error: BaseException) -> list[str]:
     (SoldOut("Ritz", 0), ["SoldOut", "BookingError", "NonRetryableError", "StepError"]),
     (BookingError(), ["BookingError", "NonRetryableError", "StepError"]),
     (TimeoutError(), ["StepError"]),
+    (Declined("visa", 5), ["Declined", "StepError"]),
+    (Expired("visa", 5), ["Expired", "Declined", "StepError"]),
+    (SlowBank(110, "timed out"), ["SlowBank", "StepError"]),
     (type("SoldOut", (Exception,), {})(), ["StepError"]),
     (type("SoldOut", (clusterd.NonRetryableError,), {"__module__": "other"})(), ["NonRetryableError", "StepError"]),
 ])
@@ -72,4 +91,5 @@ def test_what_other_programs_and_releases_have_recorded() -> None:
     assert recorded("at book") == ["StepError"]
     assert recorded(line + "BookingError NonRetryableError") == ["BookingError", "NonRetryableError", "StepError"]
     assert recorded(line + "this.Unknown NonRetryableError") == ["NonRetryableError", "StepError"]
+    assert recorded("at book\nRaised as an instance of: Declined TimeoutError") == ["Declined", "StepError"]
     assert "this" not in sys.modules

@@ -24,11 +24,12 @@ from .comparison import Comparison
 from .definitions import Definition
 from .errors import MESSAGE_CHARACTERS, Blocked, Error, UnreadableValueError, storable
 from .execution import Command, Entry, Execution, replay
-from .json_text import TypedText, encode, encode_packed, encode_plain, sendable
+from .json_text import TypedText, encode, encode_packed, encode_plain, parse_json, sendable
 from .logs import Log, log
 from .middleware import around_step
 from .operations import Operation
-from .sending import pack_exact, pack_result
+from .run_changes import CHANGED, Snapshot
+from .sending import Packed, pack_exact, pack_result
 from .streams import Output, Written
 from .threads import in_thread
 from .timeouts import Timeouts
@@ -61,7 +62,20 @@ def prepare_run(execution: Execution, operation: Operation[Any], call: Call) -> 
     """Gives the call the context of its `ctx.run`, until it is closed. Returns the function that encodes its result."""
     execution.users.append(call)
     call._run, call._kept = operation, []
+    if operation.capture.containers and execution.watches_runs:
+        snapshot = Snapshot(execution, operation.capture.containers)
+        return functools.partial(_encode_watched, snapshot, execution, operation, call._kept)
     return functools.partial(_encode_result, execution, operation, call._kept)
+
+
+def _encode_watched(
+    snapshot: Snapshot, execution: Execution, operation: Operation[Any], kept: list[bytes], value: Any
+) -> bytes:
+    if (variable := snapshot.changed()) is None:
+        return _encode_result(execution, operation, kept, value)
+    result = _encode_result(execution, operation, [], value)
+    types = parse_json(result.types) if isinstance(result, TypedText) else None
+    return encode_packed(Packed({CHANGED: variable, "value": parse_json(result)}, types))
 
 
 def _encode_result(execution: Execution, operation: Operation[Any], kept: list[bytes], value: Any) -> bytes:

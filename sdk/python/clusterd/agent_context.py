@@ -29,7 +29,7 @@ type Snapshot = dict[str, Field]
 type Change = tuple[str, str, Any, bool]
 
 
-def _fields(context: Any) -> Mapping[str, Any]:
+def fields_of(context: Any) -> Mapping[str, Any]:
     if isinstance(context, dict) and all(isinstance(key, str) for key in context):
         return context
     declared = records.field_values(context) if records.is_record(context) else {}
@@ -52,9 +52,10 @@ def _has_digest(field: Field, recorded: str) -> bool:
 
 
 class AgentContext:
-    def __init__(self, scope: Mapping[str, Any], warn: Callable[[str], None]) -> None:
+    def __init__(self, scope: Mapping[str, Any], lose: Callable[[str, str, str], None]) -> None:
+        """`lose` gets a tool, a field, and the reason why a replay would not restore the tool's change to it."""
         self.applied = 0  # The number of tools whose changes the function has got.
-        self._scope, self._warn = scope, warn
+        self._scope, self._lose = scope, lose
         self._written: dict[str, tuple[int, Any]] = {}  # For each field, the last of those tools, and its text.
 
     def _text(self, value: Any) -> str | None:
@@ -73,15 +74,15 @@ class AgentContext:
         return Field(value, text, TYPED * (text is not None and not is_plain(value)) + _digest(content))
 
     def read(self, context: Any) -> Snapshot:
-        return {name: self._field(value) for name, value in list(_fields(context).items())}
+        return {name: self._field(value) for name, value in list(fields_of(context).items())}
 
-    def changes(self, context: Any, before: Snapshot, lose: Callable[[str], None]) -> list[Change]:
-        """For the step. `lose` gets each changed field that cannot be recorded."""
+    def changes(self, context: Any, before: Snapshot, lost: dict[str, Any]) -> list[Change]:
+        """For the step. `lost` gets each changed field that cannot be recorded."""
         after, found = self.read(context), []
         for name in {**before, **after}:
             old, new = before.get(name, ABSENT), after.get(name, ABSENT)
             if old.digest != new.digest and new.text is None and new is not ABSENT:
-                lose(name or "the items")
+                lost[name] = new.value
             elif old.digest != new.digest:
                 found.append((name, old.digest, new.text, old.value is new.value))
         return found
@@ -93,11 +94,10 @@ class AgentContext:
             other, other_text = self._written.get(name, (0, None))
             self._written[name] = self.applied, text
             if other > since and other_text != text:
-                self._warn(f"the tool {tool} and a parallel one both changed {name or 'the items'} in the context, so "
-                           "a restart may lose or repeat a change; give each tool its own field")
+                self._lose(tool, name, "as did a parallel tool")
             if is_done:
                 continue
-            fields = _fields(context)
+            fields = fields_of(context)
             now = self._field(fields[name]) if name in fields else ABSENT
             if other or _has_digest(now, digest):  # Otherwise it outlives the function, and has moved on.
                 self._write(context, name, now, text, is_same_object)

@@ -5,6 +5,7 @@ and in its arguments. Containers among its arguments are copied too. Other objec
 change them.
 """
 
+import collections
 import contextlib
 import dis
 import functools
@@ -19,6 +20,7 @@ from .middleware import Middleware
 from .records import ATOMS
 
 CONTAINERS = (list, dict, set, bytearray)
+WATCHED = frozenset([list, dict, set, collections.Counter, collections.OrderedDict, collections.defaultdict])
 FUNCTIONS = (types.FunctionType, types.MethodType)
 
 
@@ -80,7 +82,7 @@ def _plain_ids(values: Any, found: set[int]) -> set[int]:
     return found
 
 
-def _contents(container: Any) -> list[Any]:
+def contents_of(container: Any) -> list[Any]:
     """What a container holds. Other objects than numbers and text stand for themselves, and compare by identity."""
     base: Any = next(each for each in CONTAINERS if issubclass(type(container), each))
     items = [*base.__iter__(container), *(dict.values(container) if base is dict else ())]
@@ -106,7 +108,7 @@ class Copies(Middleware):
         self.function: Callable[[], Any] = call
         plain = _plain_ids(call.args[len(call.args) - capture.arguments:], set())
         self.watched = [  # The argument, a copy within it, and its contents.
-            (label, copy, _contents(copy)) for label, (original, copy) in zip(made, copies.items())
+            (label, copy, contents_of(copy)) for label, (original, copy) in zip(made, copies.items())
             if id(copy) != original and id(copy) not in plain
         ]
         self._is_new_warning = is_new_warning
@@ -117,7 +119,7 @@ class Copies(Middleware):
             yield
         finally:
             for label, copy, before in self.watched:
-                if _contents(copy) != before and self._is_new_warning(text := (
+                if contents_of(copy) != before and self._is_new_warning(text := (
                     f"the run {call.process} changed a copy of the {type(copy).__name__} in its argument "
                     f"{self._name_of(label)}, so neither the function nor another attempt sees the change; return "
                     "the new value, or use the object in a closure"
@@ -136,12 +138,15 @@ class Capture:
 
     def __init__(self, function: Callable[..., Any], arguments: tuple[Any, ...]) -> None:
         self.assigned: dict[int, tuple[str, Any]] = {}  # The name and the cell, by the id of the cell.
+        self.containers: dict[str, Any] = {}  # Those that it shares with the function, by the name of the variable.
         self.has_containers = False  # Its arguments have some, which each attempt copies again.
         self.arguments = len(arguments)
         call: Any = functools.partial(function, *arguments) if arguments else function
         self.call: Callable[[], Any] = call
         if type(function) in FUNCTIONS and ATOMS.issuperset(map(type, arguments)) and not is_local(function):
             return  # There is nothing to copy.
+        if type(function) is types.BuiltinMethodType and type(function.__self__) in WATCHED:
+            self.containers[f"the object of {function.__qualname__}"] = function.__self__
         self._copy_all(call)
         if self.assigned:  # Another function may have copied such a variable before that was known.
             self._copy_all(call)
@@ -174,7 +179,7 @@ class Capture:
         for name in assigned_by(code):
             cell = originals[code.co_freevars.index(name)]
             self.assigned[id(cell)] = name, cell
-        cells = tuple(map(self._copy_cell, originals))
+        cells = tuple(map(self._copy_cell, originals, code.co_freevars))
         self._copies[id(value)] = copy = types.FunctionType(code, value.__globals__, value.__name__, None, cells)
         copy.__defaults__ = value.__defaults__ and tuple(map(self._copy, value.__defaults__))
         if value.__kwdefaults__:
@@ -183,7 +188,7 @@ class Capture:
         copy.__annotate__ = value.__annotate__  # Reading `__annotations__` would evaluate them.
         return copy
 
-    def _copy_cell(self, cell: Any) -> Any:
+    def _copy_cell(self, cell: Any, name: str) -> Any:
         if id(cell) not in self._copies:
             try:
                 contents = cell.cell_contents
@@ -192,4 +197,6 @@ class Capture:
             self._copies[id(cell)] = copy = types.CellType(contents)
             if type(contents) in (types.FunctionType, functools.partial):
                 self._pending.append(copy)
+            elif type(contents) in WATCHED:
+                self.containers[name] = contents
         return self._copies[id(cell)]

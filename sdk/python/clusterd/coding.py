@@ -13,7 +13,6 @@ from typing import Any, Iterator, Protocol
 from .errors import UnreadableValueError
 from .files import fetch, store
 from .json_text import VALUE_BYTES, encode, parse_json
-from .logs import warn_once
 from .references import mentioned_hashes, stored_among, warn_of_unlisted
 from .transport import Transport
 
@@ -27,8 +26,8 @@ DETAILS_BYTES = 16 << 10
 REFERENCE_BYTES = 256
 PADDING = 16  # Otherwise the length would tell true from false.
 LINK = re.compile(rb"cdl_[0-9a-f]{49}")
-EXPOSED_LINK = ("a value with a link is so large that it is stored as a file, where a read token can use the link; "
-                "pass the link in a separate, small value")
+EXPOSED_LINK = ("a value with a link is so large that it would be stored as a file, where a read token could use the "
+                "link; pass the link in a separate, small value")
 PARTS = ("activation", "commands", "entries", "given", "error", "failure")  # The members that hold further records.
 
 TYPES = ("types", "args_types")  # They are encrypted like values, but never go into a file.
@@ -220,7 +219,7 @@ class Coder:
         value = value[MARK][0] if _is_encoded(value) else value
         text = encode(value)
         if LINK.search(text):
-            warn_once(EXPOSED_LINK)
+            raise ValueError(EXPOSED_LINK)
         stored = {MARK: store(self._transport, io.BytesIO(text), "plain"), **_listed_files(value, text)}
         return self._with_references(stored, text)
 

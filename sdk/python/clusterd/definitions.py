@@ -22,8 +22,7 @@ from .converters import converter_for
 from .directories import Directory
 from .files import File, is_file_mode
 from .handles import hint_for
-from .logs import warn
-from .loop import in_workflow
+from .loop import note_direct_call
 from .middleware import Middleware
 from .records import allows_extras, is_model, members_read
 from .sending import Packed, always, pack_arguments, unpack_arguments
@@ -205,22 +204,16 @@ class Definition:
 
 
 def guarded(function: Any) -> Any:
-    """Wraps a step, so that it warns when a workflow function calls it like any other function."""
+    """Wraps a step, so that a workflow function cannot call it like any other function."""
     if not inspect.isfunction(function):
         return function
 
-    def check() -> None:
-        if in_workflow():
-            name = function.__name__
-            warn(f"the step {name} was called directly, so it is not recorded and runs again in every replay; "
-                 f"use `await ctx.call({name}, ...)`")
-
     def call(*args: Any, **named: Any) -> Any:
-        check()
+        note_direct_call(function.__name__)
         return function(*args, **named)
 
     async def call_async(*args: Any, **named: Any) -> Any:
-        check()
+        note_direct_call(function.__name__)
         return await function(*args, **named)
 
     return functools.wraps(function)(call_async if inspect.iscoroutinefunction(function) else call)

@@ -85,7 +85,7 @@ class StepError(Error):
     `cause` is "error", "timeout", "type", "limit", "not_found" or "cancelled", and is the `type` if nothing raised.
     `details` is the exception's attribute of that name, or None. `__cause__` is a StepError for the exception's cause.
 
-    If the step has raised a NonRetryableError, this is also an instance of that error's class, without its attributes.
+    It is also an instance of the program's own classes of that exception, but lacks their attributes.
     """
 
     def __init__(

@@ -12,11 +12,11 @@ import decimal
 import functools
 import hashlib
 import weakref
-from typing import Any, Callable, Iterator, Mapping, Sequence
+from typing import Any, Callable, Iterator, Mapping, NoReturn, Sequence
 
 import msgspec
 
-from . import asyncio_private, closing, decoding, failures, receiving
+from . import asyncio_private, closing, decoding, failures, receiving, run_changes
 from .asyncio_private import running_loop
 from .calls import running_call
 from .cancellation import Cancellation
@@ -29,7 +29,7 @@ from .json_text import PlainText, encode, encode_value, parse_json
 from .logs import Log, current_log
 from .loop import Loop, handled_error, handling, nondeterminism, note_handling
 from .middleware import around_workflow
-from .mismatches import CLIENT_WRITE, calling_line, label, waiting_line
+from .mismatches import CLIENT_WRITE, DIRECT_CALL, calling_line, label, waiting_line
 from .operations import Operation, Wait, encode_command
 from .retrying import Aftermath
 from .sending import Packed, pack, pack_result
@@ -68,7 +68,7 @@ class Execution:
         "has_journal", "_cancel_comes", "_stopped_seq", "_moved_on", "_early", "_overtaken_at", "_rehearsal",
         "_stretch", "_first_ref", "next_ref", "_started_ms", "settled", "_draws", "_last_draw", "_seed", "source",
         "_changes", "_main", "_blocked", "_warned", "_finished", "_must_unwind", "aftermath",
-        "_closing", "withheld", "_unrecorded", "__weakref__",
+        "_closing", "withheld", "_unrecorded", "watches_runs", "_is_rehearsal", "__weakref__",
     )
 
     def __init__(self, definition: Definition, instance: int, journal: Sequence[Entry] = ()) -> None:
@@ -97,6 +97,8 @@ class Execution:
         self.on_traced_message: tuple[Callable[[str, str], None], ...] = ()  # They get its name and `traceparent`.
         self.on_recorded_end: tuple[Callable[[Entry], None], ...] = ()
         self.is_trial = False  # Nothing that it does will be recorded.
+        self._is_rehearsal = False
+        self.watches_runs = False  # A run that changes the function's containers fails the instance.
         self.is_strict = False  # A value that does not fit its type blocks it, instead of being refused.
         self.refuses_losses = False  # It is blocked by a lost value, and by a failure in what it has replayed.
         self.doubts: list[str] | None = None  # In `check`, it gets the losses in values that no worker has decoded.
@@ -168,7 +170,7 @@ class Execution:
     def _rehearse(self, journal: Sequence[Entry]) -> Iterator[Execution]:
         """Gives a copy of the function whose commands and logs go nowhere. Its mismatch only ends the rehearsal."""
         self._rehearsal = rehearsal = type(self)(self.definition, self.instance, journal)
-        rehearsal._cancel_comes = rehearsal.is_trial = True
+        rehearsal._cancel_comes = rehearsal.is_trial = rehearsal._is_rehearsal = True
         rehearsal.origin = self.origin
         try:
             yield rehearsal
@@ -344,6 +346,8 @@ class Execution:
     def _begin(self, start: Entry) -> None:
         self._first_ref = self.next_ref = start["first_ref"]
         self._seed = start["seed"]
+        # A journal does not tell whether its instance has begun under a release that allowed such changes.
+        self.watches_runs = self._first_ref == 1 and self.seq > self.after and not self._recorded
         try:
             arguments = decoding.convert(self, start["args"], start.get("args_types"), None)
             if self.is_strict:
@@ -434,6 +438,10 @@ class Execution:
         elif isinstance(operation, Wait):
             receiving.resolve(self, operation, outcome)
         else:
+            if operation.op == "run" and type(data := outcome.get("value")) is dict and run_changes.CHANGED in data:
+                if lost := run_changes.error_for(operation, data[run_changes.CHANGED]):
+                    return self.fail(lost)
+                outcome = {**outcome, "value": data["value"]}
             try:
                 value = decoding.result_of(self, operation, outcome)
             except Blocked:
@@ -466,12 +474,19 @@ class Execution:
     def note_request(self, writes: bool) -> None:
         """A write among the answered outcomes is sent: release 0.10 has done so, and its instances must replay."""
         if writes and (self.ended or self.seq > self.after or self.refuses_losses):
-            blocked = Blocked("mismatch", CLIENT_WRITE.format(calling_line()))
-            if not self.ended:
-                self._blocked = blocked
-                self._halt()
-            raise NondeterminismError(str(blocked))
+            self._refuse(CLIENT_WRITE.format(calling_line()))
         self.warn("the function uses a client, so every replay repeats the request; do this inside ctx.run")
+
+    def note_direct_call(self, step: str) -> None:
+        """A call among the answered outcomes goes ahead: release 0.11 has made it, and its instances must replay."""
+        if self.ended or (self.seq > self.after and not self._is_rehearsal):
+            self._refuse(DIRECT_CALL.format(step, calling_line()))
+
+    def _refuse(self, message: str) -> NoReturn:
+        if not self.ended:
+            self._blocked = Blocked("mismatch", message)
+            self._halt()
+        raise NondeterminismError(message)
 
     def start_timer(self, seconds: float) -> Operation[Any]:
         return self.issue("sleep", "sleep", {"ms": milliseconds(seconds)})

@@ -64,7 +64,7 @@ def operation_error(operation: Operation[Any], failure: Mapping[str, Any], scope
         return SignalTimeout(f"the reply to {operation.name} did not arrive in time")
     if operation.op == "ask" and failure["cause"] in ("refused", "unanswered"):
         return request_error(failure["cause"], failure)
-    return step_error(operation.name, failure, scope if operation.op == "run" else None)
+    return step_error(operation.name, failure, scope if operation.op == "run" else None, operation.is_adapted)
 
 
 def request_error(state: str, error: Mapping[str, Any], instance: int | None = None) -> RequestError:
@@ -82,14 +82,14 @@ def workflow_error(instance: int, state: str, text: str | None, failure: Mapping
     return error
 
 
-def step_error(step: str, failure: Mapping[str, Any], scope: Scope | None) -> StepError:
+def step_error(step: str, failure: Mapping[str, Any], scope: Scope | None, is_adapted: bool = False) -> StepError:
     details, cause = failure.get("details"), failure.get("cause", "error")
     with contextlib.suppress(Exception):  # Their class is gone. The error matters more.
         details = as_json(details) if scope is None else unpack_exact(details, scope)
-    traceback, classes = error_classes.split(failure.get("traceback") or "")
+    traceback, line = error_classes.split(failure.get("traceback") or "")
     error = StepError(step, failure.get("type") or cause, failure["message"], traceback, cause, details)
-    if classes:
-        error = error_classes.with_classes(error, classes)
+    if line and not (is_adapted and line.startswith(error_classes.LABEL)):
+        error = error_classes.with_classes(error, line)
     if failure.get("caused_by"):
         error.__cause__ = step_error(step, failure["caused_by"], scope)
     return error

@@ -38,6 +38,12 @@ def note_request(method: str, path: str) -> None:
         loop.owner.note_request(method not in ("GET", "HEAD") and not path.startswith(READING_POSTS))
 
 
+def note_direct_call(step: str) -> None:
+    """Precedes each call of a step's function. Raises NondeterminismError if a workflow function makes it."""
+    if isinstance(loop := asyncio_private.running_loop(), Loop):
+        loop.owner.note_direct_call(step)
+
+
 def nondeterminism(message: str) -> NondeterminismError:
     """Returns the error to raise. It is logged as well, because a library may catch every exception."""
     warn(message)
@@ -220,6 +226,9 @@ class Owner(Protocol):
         ...
 
     def note_request(self, writes: bool) -> None:
+        ...
+
+    def note_direct_call(self, step: str) -> None:
         ...
 
     def start_timer(self, seconds: float) -> asyncio.Future[Any]:

@@ -7,6 +7,8 @@ from typing import Any, Iterable, Mapping
 
 CLIENT_WRITE = ("the function writes through a client at {}, which every replay would repeat, so the request was not "
                 "sent; move it into ctx.run, or use ctx.start or ctx.send")
+DIRECT_CALL = ("the function calls the step {0} directly at {1}, which every replay would repeat, so the step did not "
+               "run; use `await ctx.call({0}, ...)`")
 
 
 def line_of(frames: Iterable[Any]) -> str:

@@ -19,13 +19,14 @@ import agents  # type: ignore[import-not-found]
 from agents.tool import invoke_function_tool  # type: ignore[import-not-found]
 from openai.types.responses import Response  # type: ignore[import-not-found]
 
-from .agent_context import AgentContext, Change, Snapshot
+from .agent_context import AgentContext, Change, Snapshot, fields_of
 from .calls import current_call
 from .context import Context
-from .errors import RetryableError
+from .errors import NondeterminismError, RetryableError
 from .logs import warn
 from .loop import in_workflow
 from .operations import Pending
+from .run_changes import outlives
 
 # These run inside the model's call. The framework would run any other kind of tool in the function itself.
 HOSTED_TOOLS = (
@@ -54,6 +55,15 @@ class ToolResult:
     changes: list[Change]
     requests: int
     usage: list[dict[str, Any]]
+
+
+@dataclasses.dataclass
+class LostChange:
+    """The result of a tool's step, if a replay could not restore its change to this field of the context."""
+
+    result: Any
+    field: str
+    reason: str
 
 
 async def run_agent(
@@ -129,7 +139,16 @@ class _Run:
         self.call_ids: dict[str, int] = {}  # How often the model has used each.
         self._copies: dict[int, Any] = {}
         self._checked: set[tuple[int, bool]] = set()
-        self._context = AgentContext(ctx._execution.definition.scope, ctx._execution.warn)
+        self._context = AgentContext(ctx._execution.definition.scope, self._lose)
+        ctx._execution.watches_runs = False  # The framework and the tools change the function's objects.
+
+    def _lose(self, tool: str, field: str, reason: str) -> None:
+        if self.ctx.changed("clusterd:lost-change"):  # An agent of release 0.11 went on.
+            self.ctx._execution.fail(error := NondeterminismError(
+                f"the tool {tool} changed {field or 'the items'} in the agent's context, {reason}, so a restart would "
+                "lose the change; let the tool return that data, or give it a field of its own with plain data"
+            ))
+            raise error
 
     def check(self, agent: Any) -> None:
         """The framework keeps the state of a nested agent in the worker's memory, where a replay cannot find it."""
@@ -146,6 +165,7 @@ class _Run:
 
     def step(self, name: str, work: Callable[[], Any], **defaults: Any) -> Pending[Any]:
         self.issued.append(self.ctx.run(name, work, **{**defaults, **self.steps.get(name, {})}))
+        self.issued[-1].is_adapted = True
         return self.issued[-1]
 
     async def await_signal(self, approval: Approval) -> bool:
@@ -203,12 +223,14 @@ class _Run:
         before: list[Snapshot] = []
         done: list[list[Change]] = []
 
-        def lose(name: str) -> None:
-            warn(f"the tool {tool.name} changed {name} in the context in a way that cannot be recorded, so a restart "
-                 "loses the change; keep data there that a step could return")
+        def with_loss(result: Any, changed: Mapping[str, Any], reason: str) -> Any:
+            """Other instances may change an object that outlives the function."""
+            lost = [name for name, value in changed.items() if not outlives(value, self.ctx._execution.definition)]
+            return LostChange(result, lost[0], reason) if lost else result
 
         async def work() -> Any:
             own, usage = context, agents.Usage()
+            lost: dict[str, Any] = {}
             if tool._agent_instance is not None:
                 (own := copy.copy(context)).usage = usage
             before.append(before.pop() if before else tracker.read(context.context))
@@ -217,15 +239,22 @@ class _Run:
                     output = await invoke_function_tool(function_tool=tool, context=own, arguments=arguments)
                 else:
                     output = await tool.on_invoke_tool(own, arguments)
-            except Exception:
-                for name, *_ in tracker.changes(context.context, before[0], lose):
-                    warn(f"the tool {tool.name} changed {name} in the context and failed, so a restart may lose that")
+            except Exception as error:
+                names = [name for name, *_ in tracker.changes(context.context, before[0], lost)]
+                changed = {**lost, **dict.fromkeys(names, context.context)}
+                if isinstance(result := with_loss(repr(error), changed, f"and then raised {error!r}"), LostChange):
+                    return result
                 raise
-            done[:] = [changes := tracker.changes(context.context, before[0], lose)]
+            done[:] = [changes := tracker.changes(context.context, before[0], lost)]
             entries = [_counts(each) for each in usage.request_usage_entries]
-            return ToolResult(output, changes, usage.requests, entries) if changes or usage.requests else output
+            result = ToolResult(output, changes, usage.requests, entries) if changes or usage.requests else output
+            return with_loss(result, lost, "in a way that cannot be recorded")
 
         result = await self.step(tool.name, work)
+        if isinstance(result, LostChange):
+            if result.field in fields_of(context.context):  # Corrected code may no longer have it.
+                self._lose(tool.name, result.field, result.reason)
+            result = result.result
         if not isinstance(result, ToolResult):
             return result
         tracker.apply(context.context, tool.name, result.changes, since, done == [result.changes])

@@ -68,6 +68,7 @@ class Operation[T](Future[T]):
     hint: Any = Any  # The type of its result.
     where = "the result"  # A refusal uses these words for the result.
     task: asyncio.Task[Any] | None = None  # The task that has last awaited a child.
+    is_adapted = False  # An agent's framework gets its error, and would expect the attributes of its own classes.
     # Only a run has these:
     capture: Capture
     variables: contextvars.Context

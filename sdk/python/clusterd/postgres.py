@@ -20,7 +20,7 @@ from . import sqlalchemy_sessions as sessions
 from .calls import Call, current_call
 from .client import Client
 from .clients.base import as_text, once, pass_on_warning
-from .coding import Codec, Coder
+from .coding import EXPOSED_LINK, Codec, Coder
 from .django_connections import obeying_rollback
 from .errors import APIError, Error, NonRetryableError, is_absent
 from .handles import NO_VALUE, EventType, SignalType
@@ -557,6 +557,10 @@ def _send(
         sealed = client._coder.seal_request(path, body.encode(), is_wrapped=True)
         headers = {**once(key), **({"traceparent": traceparent} if traceparent else {})}
         response = pass_on_warning(client.transport.write("POST", path, sealed, headers))
+    except ValueError as error:
+        if error.args != (EXPOSED_LINK,):
+            raise
+        return "refused", EXPOSED_LINK, None
     except APIError as error:
         if error.code not in REFUSALS:
             raise

@@ -4,7 +4,7 @@ import type { Call } from "./calls.js";
 import type { Context } from "./code/context.js";
 import type { RunOptions } from "./code/handles.js";
 import { checkOptions, type Schema } from "./definitions.js";
-import { CancelledError, NonRetryableError, RetryableError, StepError } from "./errors.js";
+import { CancelledError, NondeterminismError, NonRetryableError, RetryableError, StepError } from "./errors.js";
 import { checkCall } from "./signatures.js";
 import { Tools, UNRECORDED } from "./tools.js";
 
@@ -88,7 +88,13 @@ export function durable<Generate extends (settings: never) => Promise<unknown>>(
     };
     const withModel = (given?: Foreign) =>
       given?.model ? { ...given, model: durableModel(given.model, callModel, stream) } : given;
-    const tools = new Tools(step, (line) => ctx.log(line));
+    const tools = new Tools(step, (tool, name, reason) => {
+      if (!ctx.changed("clusterd:lost-change")) return; // An agent of release 0.11 went on.
+      throw (fatal ??= new NondeterminismError(
+        `the tool ${tool} changed ${name} in the agent's context, ${reason}, so a restart would lose the change; ` +
+          "let the tool return that data, or give it a member of its own with plain data",
+      ));
+    });
     const result = await generateText({
       ...withModel(settings),
       tools: settings.tools && mapValues(settings.tools, (name, tool) => durableTool(name, tool, tools)),

@@ -4,7 +4,6 @@
 import { createHash } from "node:crypto";
 import { UnreadableValueError } from "./errors.js";
 import { fetchBytes, storeBytes, type FileValue } from "./files.js";
-import { warnOnce } from "./options.js";
 import { mentionedHashes, storedAmong, warnOfUnlisted } from "./references.js";
 import { ENVELOPE } from "./packed.js";
 import type { Transport } from "./transport.js";
@@ -19,8 +18,8 @@ const DETAILS_BYTES = 16 << 10;
 const REFERENCE_BYTES = 256;
 const PADDING = 16; // Otherwise the length would tell true from false.
 const LINK = /cdl_[0-9a-f]{49}/;
-const EXPOSED_LINK =
-  "a value with a link is so large that it is stored as a file, where a read token can use the link; " +
+export const EXPOSED_LINK =
+  "a value with a link is so large that it would be stored as a file, where a read token could use the link; " +
   "pass the link in a separate, small value";
 const TYPES = ["types", "args_types"]; // They are encrypted like values, but never go into a file.
 const ROUTE = /^\/v1\/(?:(workflows)\/[^/?]+\/start|(instances)\/[^/?]+\/(?:signals|requests)\/[^/?]+)(?:\?|$)/;
@@ -232,7 +231,7 @@ export class Coder {
     }
     if (isEncoded(value)) [value] = value.$encoded as [unknown];
     const text = encodePlain(value);
-    if (LINK.test(text)) warnOnce(EXPOSED_LINK);
+    if (LINK.test(text)) throw new RangeError(EXPOSED_LINK);
     const file = await storeBytes(this.transport!, Buffer.from(text), "plain");
     return this.#withReferences({ $encoded: file, ...listedFiles(value, text) }, text);
   }

@@ -11,12 +11,15 @@ const RETRY_AFTER_MS = 3650 * 86_400_000;
 const CAUSES_MAX = 8;
 const STACKS_MAX = 32;
 const CAUSE_CHARACTERS = 1000;
-const CLASSES_LABEL = "\nNot retried, as an instance of: ";
+const FINAL_LABEL = "\nNot retried, as an instance of: "; // Release 0.11 knows only this one.
+const CLASSES_LABEL = "\nRaised as an instance of: ";
 const INHERITED_NAMES = /^(|Type|Range|Syntax|Reference|Eval|URI|Aggregate|NonRetryable|Retryable)Error$/;
 
 /** While a workflow function runs, `now` increases with each of its operations, and `turn` names its outcome. */
 export const errorClock = { now: 0, turn: 0 };
-const originalClasses = new WeakMap<object, string[]>();
+// The names of the classes that a StepError matches, if its step has thrown a NonRetryableError or another error.
+const finalClasses = new WeakMap<object, string[]>();
+const ownClasses = new WeakMap<object, string[]>();
 const createdAt = new WeakMap<object, typeof errorClock>();
 
 /** Notes the moment from which code has an error. Without `isSeen`, that is yet to come. */
@@ -118,22 +121,34 @@ export class NonRetryableError extends Error {
 
   /** A StepError also counts as an instance of the classes of its step's NonRetryableError. They match by name. */
   static override [Symbol.hasInstance](value: unknown): boolean {
-    const names = originalClasses.get(value as object);
+    const names = finalClasses.get(value as object);
     if (names && (this === NonRetryableError || names.includes(this.name))) return true;
     return Function.prototype[Symbol.hasInstance].call(this, value);
   }
 }
 
+/** Whether a class is neither the runtime's nor this package's. */
+function isOwn(type: { name: string }): boolean {
+  return !NAMES.has(type) && (globalThis as Record<string, unknown>)[type.name] !== type;
+}
+
+/** JavaScript cannot find a class by its name, so every class of errors inherits this `instanceof` from `Error`. */
+function hasInstance(this: { name: string }, value: unknown): boolean {
+  if (Function.prototype[Symbol.hasInstance].call(this, value)) return true;
+  return Boolean(ownClasses.get(value as object)?.includes(this.name)) && isOwn(this);
+}
+
 /**
  * Returns what to append to the stack of a step's error, so that the function learns its classes. Clusters, codecs and
- * both SDKs pass a stack on. A failure that release 0.10 has recorded lacks the line, so it replays as a plain StepError.
+ * both SDKs pass a stack on. A failure that was recorded without the line replays as a plain StepError.
  */
 export function classesLine(thrown: unknown): string {
-  if (!(thrown instanceof NonRetryableError)) return "";
+  if (!(thrown instanceof Error)) return "";
   const names = [];
-  for (let type = thrown.constructor; type.prototype instanceof NonRetryableError; type = Object.getPrototypeOf(type))
-    names.push(type.name);
-  return CLASSES_LABEL + [...names, "NonRetryableError"].join(" ");
+  for (let type = thrown.constructor; type?.prototype instanceof Error; type = Object.getPrototypeOf(type))
+    if (isOwn(type)) names.push(type.name);
+  if (thrown instanceof NonRetryableError) return FINAL_LABEL + [...names, "NonRetryableError"].join(" ");
+  return names.length > 0 ? CLASSES_LABEL + names.join(" ") : "";
 }
 
 /** Throw this in a step to say when its next attempt is due. It uses a retry, like any other error. */
@@ -196,7 +211,7 @@ export function extrasOf(sent: Partial<SentCause>, read = unpack): Pick<Cause, "
 
 /**
  * Thrown in a workflow function when a step has used up its retries, or a child has no result.
- * If the step has thrown a NonRetryableError, `instanceof` also holds for that error's class, whose members it lacks.
+ * `instanceof` also holds for the program's own classes of the step's error, whose members it lacks.
  */
 export class StepError extends ClusterdError {
   /** The original stack with its causes, or "" if there is none. */
@@ -220,13 +235,14 @@ export class StepError extends ClusterdError {
     super(message);
     checkCall("new", "StepError", arguments);
     Object.assign(this, more);
-    const at = traceback.lastIndexOf(CLASSES_LABEL);
-    if (at >= 0 && at === traceback.lastIndexOf("\n")) {
-      const names = traceback.slice(at + CLASSES_LABEL.length).split(" ");
-      originalClasses.set(
-        this,
-        names.map((name) => name.slice(name.lastIndexOf(".") + 1)),
-      ); // Python adds the module.
+    const at = traceback.lastIndexOf("\n");
+    const label = [FINAL_LABEL, CLASSES_LABEL].find((one) => traceback.startsWith(one, at));
+    if (label) {
+      const qualified = traceback.slice(at + label.length).split(" "); // Python adds the module.
+      const names = qualified.map((name) => name.slice(name.lastIndexOf(".") + 1));
+      (label === FINAL_LABEL ? finalClasses : ownClasses).set(this, names);
+      if (label === CLASSES_LABEL && !Object.hasOwn(Error, Symbol.hasInstance))
+        Reflect.defineProperty(Error, Symbol.hasInstance, { value: hasInstance, writable: true, configurable: true });
       traceback = traceback.slice(0, at);
     }
     Object.defineProperty(this, "traceback", { value: traceback });

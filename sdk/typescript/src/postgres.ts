@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { currentCall } from "./ambient.js";
 import type { Attempt, Call } from "./calls.js";
 import { Client } from "./client.js";
-import { Coder, type Codec } from "./coding.js";
+import { Coder, EXPOSED_LINK, type Codec } from "./coding.js";
 import type { Arguments, Workflow } from "./definitions.js";
 import { ApiError, ClusterdError, isAbsent, NonRetryableError } from "./errors.js";
 import type { EventName, EventType, Sent, SignalName, SignalType } from "./message-types.js";
@@ -482,6 +482,7 @@ async function send(client: RelayClient, { path = "", body, idempotency_key, tra
     if (warning) console.error(`warning: ${warning}`);
     return ["delivered", null, String(id ?? targetOf(path))];
   } catch (error) {
+    if (error instanceof RangeError && error.message === EXPOSED_LINK) return ["refused", EXPOSED_LINK, null];
     if (!(error instanceof ApiError && REFUSALS.test(error.code))) throw error;
     // An operator can widen the token, or deploy the workflow that a start needs.
     const isEarly = path.startsWith("/v1/workflows/") && ["not_found", "type_mismatch"].includes(error.code);

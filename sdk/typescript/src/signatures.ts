@@ -1,5 +1,5 @@
 // JavaScript drops a surplus argument or an unknown option without a word. This file has a row for every public function,
-// and warns once of whatever a call passes beyond it. It imports nothing, so that every other file can use it.
+// refuses the options beyond it, and warns once of other arguments. It imports nothing, so that every file can use it.
 
 export const START_SETTINGS = [
   "version",
@@ -100,8 +100,13 @@ export function warnOnce(warning: string): void {
   warned.add(warning);
 }
 
-function warn(owner: Owner, name: string, text: string): void {
-  warnOnce(`${owner === "new" ? "new " : owner && `${owner}.`}${name}() ignores ${text}`);
+/** A workflow function that release 0.11 has let pass an unknown option must do the same in a replay. */
+export const unknownOptions = { areRefused: (): boolean => true };
+
+function report(owner: Owner, name: string, text: string, isOption = true): void {
+  const what = `${owner === "new" ? "new " : owner && `${owner}.`}${name}()`;
+  if (isOption && unknownOptions.areRefused()) throw new TypeError(`${what} ${text}`);
+  warnOnce(`${what} ${text}`);
 }
 
 function compare(owner: Owner, name: string, signature: Signature, args: ArrayLike<unknown>): void {
@@ -109,14 +114,17 @@ function compare(owner: Owner, name: string, signature: Signature, args: ArrayLi
   // In `paths.map(call.outputFile)`, it is not the program that passes the index and the array.
   if (args.length === 3 && typeof args[1] === "number" && Array.isArray(args[2]) && args[2][args[1]] === args[0])
     return;
-  for (let at = count; at < args.length; at++)
-    if (args[at] !== undefined) warn(owner, name, `argument ${at + 1}; it takes ${count || "none"}`);
   const options = args[count - 1];
-  if (typeof signature === "number" || options === undefined || options === null) return;
-  if (typeof options !== "object") return warn(owner, name, `argument ${count}, which must be an object of options`);
-  for (const option in options)
-    if (!signature.includes(option))
-      warn(owner, name, `the option ${option}; its options are ${signature.slice(1).join(", ")}`);
+  if (typeof signature !== "number" && options !== undefined && options !== null) {
+    if (typeof options !== "object") return report(owner, name, `needs an object of options as argument ${count}`);
+    for (const option in options)
+      if (!signature.includes(option))
+        report(owner, name, `has no option ${option}; it has ${signature.slice(1).join(", ")}`);
+  }
+  // A callback may get a surplus argument, such as an event. A plain object is meant as options.
+  for (let at = count; at < args.length; at++)
+    if (args[at] !== undefined)
+      report(owner, name, `has no argument ${at + 1}; it takes ${count || "none"}`, args[at]?.constructor === Object);
 }
 
 /** For a constructor or a plain function, which passes its `arguments`. */
@@ -128,7 +136,12 @@ export function checkCall<O extends "new" | "">(owner: O, name: Name<O>, args: A
 export function checked<O extends Owner, M extends Method>(owner: O, name: Name<O>, method: M): M {
   const signature = rows[owner][name]!;
   return function (this: unknown, ...args: never[]) {
-    if (typeof signature !== "number" || args.length > signature) compare(owner, name, signature, args);
+    try {
+      if (typeof signature !== "number" || args.length > signature) compare(owner, name, signature, args);
+    } catch (error) {
+      if (method.constructor.name === "AsyncFunction") return Promise.reject(error);
+      throw error;
+    }
     return method.apply(this, args);
   } as M;
 }

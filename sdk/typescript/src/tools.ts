@@ -13,8 +13,11 @@ type Member = { value: unknown; text?: string; digest: string };
 type Snapshot = Map<string, Member>;
 /** The name, the digest before, the text unless it was deleted, and whether it is the same object. */
 type Change = [string, string, string | undefined, boolean];
+type Loss = [name: string, reason: string];
+type Recorded = { [CHANGES]?: Change[]; [LOST]?: Loss; output: unknown };
 
 const CHANGES = "clusterd:context"; // Marks the result of a tool that has changed its context.
+const LOST = "clusterd:lost"; // Names a member whose change a replay could not restore, and the reason.
 /** The type of a step's error if its tool has succeeded, but the result cannot be recorded. */
 export const UNRECORDED = "UnrecordedResultError";
 const ABSENT: Member = { value: undefined, digest: "" };
@@ -87,14 +90,15 @@ export class Tools {
 
   constructor(
     private readonly step: (name: string, work: Work) => Promise<unknown>,
-    private readonly log: (line: string) => void,
+    private readonly lose: (tool: string, ...loss: Loss) => void,
   ) {}
 
   async run(tool: string, context: Members, work: Work): Promise<unknown> {
-    const [since, attempts] = [this.#finished, new Attempts(tool, context, work)];
+    const [since, attempts] = [this.#finished, new Attempts(context, work)];
     const result = await this.step(tool, runOf(attempts));
-    const { [CHANGES]: changes, output } = Object(result) as { [CHANGES]?: Change[]; output: unknown };
+    const { [CHANGES]: changes, [LOST]: loss, output } = Object(result) as Recorded;
     if (!changes) return result;
+    if (loss && loss[0] in context) this.lose(tool, ...loss); // Corrected code may no longer have the member.
     const written = this.#written.get(context) ?? this.#written.set(context, new Map()).get(context)!;
     const isDone = attempts.hasMade(changes);
     this.#finished++;
@@ -102,11 +106,7 @@ export class Tools {
       const [name, digest, text] = change;
       const [other, otherText] = written.get(name) ?? [0, undefined];
       written.set(name, [this.#finished, text]);
-      if (other > since && otherText !== text)
-        this.log(
-          `warning: the tool ${tool} and a parallel one both changed ${name} in the context, so a restart may lose ` +
-            "or repeat a change; give each tool its own member",
-        );
+      if (other > since && otherText !== text) this.lose(tool, name, "as did a parallel tool");
       // A member with another value than the tool has found outlives the function, and has moved on.
       if (!isDone && (other > 0 || (name in context ? memberOf(context[name]) : ABSENT).digest === digest))
         write(context, change);
@@ -124,27 +124,25 @@ class Attempts {
   #before?: Snapshot; // As the first attempt has found the context.
   #made?: string;
 
-  constructor(
-    private readonly tool: string,
-    context: Members,
-    work: Work,
-  ) {
+  constructor(context: Members, work: Work) {
     [this.#context, this.#work] = [context, work];
   }
 
   async run(call: Call): Promise<unknown> {
     const before = (this.#before ??= readContext(this.#context));
-    const lose = (name: string, how = "in a way that cannot be recorded") =>
-      call.log(`warning: the tool ${this.tool} changed ${name} in the context ${how}, so a restart may lose that`);
+    let loss: Loss | undefined;
+    const lose = (name: string, reason = "in a way that cannot be recorded") => void (loss ??= [name, reason]);
     const returned = await this.#work(call).catch((error: unknown) => {
-      for (const [name] of changesOf(this.#context, before, lose)) lose(name, "and failed");
-      throw error;
+      const { type, message } = describe(error);
+      for (const [name] of changesOf(this.#context, before, lose)) lose(name, `and then threw ${type}: ${message}`);
+      if (!loss) throw error;
+      return `${type}: ${message}`;
     });
     try {
       const output = recordable(returned, call);
       const changes = changesOf(this.#context, before, lose);
       this.#made = JSON.stringify(changes);
-      const result = changes.length > 0 ? { [CHANGES]: changes, output } : output;
+      const result = changes.length > 0 || loss ? { [CHANGES]: changes, [LOST]: loss, output } : output;
       packExact(result, "the result");
       return result;
     } catch (error) {

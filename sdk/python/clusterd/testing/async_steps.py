@@ -31,10 +31,18 @@ def shared_loop() -> Iterator[_Shared]:
 
 
 def run_async(step: Awaitable[Any]) -> Any:
+    exits: list[SystemExit] = []  # A loop that a test node has used would not stop for one.
+
     async def wait() -> Any:
-        with containing_exits():
-            return await step
+        try:
+            with containing_exits():
+                return await step
+        except SystemExit as error:
+            exits.append(error)
 
     with shared_loop() as (thread, loop):
         task: asyncio.Task[object] = loop.create_task(wait())
-        return thread.submit(lambda: loop.run_until_complete(task)).result()
+        result = thread.submit(lambda: loop.run_until_complete(task)).result()
+    if exits:
+        raise exits[0]
+    return result

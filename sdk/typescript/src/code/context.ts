@@ -10,7 +10,7 @@ import type { EventName, EventType, Sent, SignalName, SignalType } from "../mess
 import { ORIGIN } from "../middleware.js";
 import { checkLabel, linkMembers, type InstanceId, type LinkOptions } from "../options.js";
 import { openStream, type Stream } from "../outbox.js";
-import { checked, checkMethods } from "../signatures.js";
+import { checked, checkMethods, unknownOptions } from "../signatures.js";
 import { decode, packBare, unpack, unpackExact, unpackExactText, type Json } from "../values.js";
 import type { Execution } from "./execution.js";
 import type {
@@ -35,6 +35,7 @@ import { checkInFunction } from "./turns.js";
 import { DEFAULTS } from "./verdicts.js";
 
 const WITHOUT_RESULT = ["sleep", "send", "stop"];
+const REFUSED_OPTION = "clusterd:refused-option";
 const BATCH_MAX = 1000;
 const RUN_TIMEOUT_MS = 3_600_000;
 const TRACEPARENT = /^00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}$/;
@@ -574,3 +575,8 @@ export class Context<Args = object> {
 }
 
 checkMethods("ctx", Context.prototype);
+
+unknownOptions.areRefused = () => {
+  const execution = scopes.getStore()?.player as Execution | undefined;
+  return execution?.changed(REFUSED_OPTION, `"${REFUSED_OPTION}"`) ?? true;
+};
