@@ -13,14 +13,15 @@ import runpy
 import subprocess
 import sys
 
+import clusterd
 import pytest
-from clusterd.testing import Node
+from clusterd.testing import Node, Simulation
 from support import SLOWNESS
 
 FAN_OUTS = 1, 60, 2000
 
 PRELUDE = '''
-import asyncio, contextvars, functools, json, os, clusterd
+import asyncio, contextvars, functools, json, os, random, time, uuid, clusterd
 
 tenant = contextvars.ContextVar("tenant")
 DIRECTORY = os.path.dirname(__file__)
@@ -71,7 +72,18 @@ CHANGES = [
 ]
 
 
-def generate(seed, count):
+# Each statement, and what the error says about it.
+FAULTS = {
+    "now = time.time(); await ctx.run('fault', lambda: now)": "another value in the variable now",
+    "key = (i, uuid.uuid4()); await ctx.run('fault', lambda: len(key))": "another value in the variable key",
+    "await ctx.run('fault', describe, i, str(random.random()))": "another value in the argument 2",
+    "await ctx.run('fault', functools.partial(describe, time.time_ns()))": "another value in the argument 1",
+    "await ctx.run('fault', lambda: batch.append(i))": "the run fault changed batch",
+    "await ctx.run('fault', batch.append, i)": "the run fault changed the object of list.append",
+}
+
+
+def generate(seed, count, fault=None):
     choose = random.Random(seed)
     variables = ["i", "total", "text", "pair"]
     loop = choose.choice(LOOPS)
@@ -81,6 +93,8 @@ def generate(seed, count):
         body += [f"if i % {len(closures)} == {position}:", "    args = ()", f"    {closure.replace('VALUES', values)}"]
     body += ["number = i", "runs.append(ctx.run('step', step, *args, retries=9, backoff=0.01))"]
     body += choose.sample(CHANGES, 2)
+    if fault:
+        body += [f"if i == {seed % count}:", "    await asyncio.gather(*runs)", f"    {fault}"]
     if choose.random() < 0.5:
         body.append(f"if i % {choose.randint(20, 900)} == 19: await runs[-1]")
     lines = [
@@ -117,6 +131,18 @@ def cases():
         return [(1, 1), (2, 60), (3, 60), (4, 2000)]
     first, last = map(int, os.environ["SEEDS"].split("-"))
     return [(seed, count) for seed in range(first, last + 1) for count in FAN_OUTS]
+
+
+@pytest.mark.parametrize("seed", sorted({seed for seed, _ in cases()}))
+@pytest.mark.parametrize("fault", [None, *FAULTS])
+def test_a_simulation_finds_a_planted_fault_and_nothing_else(tmp_path, seed, fault):
+    (program := tmp_path / "program.py").write_text(generate(seed, 8, fault))
+    function = runpy.run_path(str(program), run_name="program")["generated"]
+    if fault:
+        with pytest.raises(clusterd.Error, match=FAULTS[fault]):
+            Simulation(seed=seed).run(function, 8)
+    else:
+        assert Simulation(seed=seed).run(function, 8) == asyncio.run(function(AtTheCall(), 8))
 
 
 @pytest.fixture(scope="module")

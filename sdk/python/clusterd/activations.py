@@ -9,6 +9,8 @@ import collections
 import functools
 import itertools
 import logging
+import math
+import os
 import time
 import uuid
 from typing import Any, Awaitable, Callable, Mapping, Sequence
@@ -21,11 +23,13 @@ from .client import Client
 from .closures import Copies
 from .coding import has_encoded
 from .comparison import Comparison
+from .decoding import RUN_NAME
 from .definitions import Definition
 from .errors import MESSAGE_CHARACTERS, Blocked, Error, UnreadableValueError, storable
 from .execution import Command, Entry, Execution, replay
 from .json_text import TypedText, encode, encode_packed, encode_plain, parse_json, sendable
 from .logs import Log, log
+from .marks import as_recorded
 from .middleware import around_step
 from .operations import Operation
 from .run_changes import CHANGED, Snapshot
@@ -41,6 +45,7 @@ QUEUED_SECONDS = 0.5  # How much longer an answer waits for runs that a busy wor
 UNCLAIMED_SECONDS = 30.0
 ANSWER_COMMANDS = 2000
 ANSWER_BYTES = 3 << 20
+CHECKED_OPERATIONS = 200 if os.environ.get("CLUSTERD_DEV") == "1" else 0  # For each instance, under `clusterctl dev`.
 NUMBERS = (type(None), int, bool)
 type JournalReader = Callable[[Mapping[str, Any], int], tuple[list[Entry], int]]
 
@@ -182,7 +187,10 @@ class Workflows:
             execution.log, execution.origin["retried"] = call.log, activation.get("retried")
             while outcomes and outcomes[-1]["seq"] > activation["until"]:
                 outcomes.pop()
+            execution.identity = "" if CHECKED_OPERATIONS else None
             await job.deliver(execution, outcomes or [])
+            if execution.next_ref <= CHECKED_OPERATIONS and any(each.mark for each in execution.commands):
+                await self._check_arguments(job, execution, assignment)
             if execution.chunks:
                 await self._send_chunks(execution.chunks, assignment["call"])
             commands = execution.commands[:ANSWER_COMMANDS]
@@ -209,6 +217,20 @@ class Workflows:
                 if self.unclaimed.get(key := (instance, run.call.ref)) is run:
                     self._expiries.add(key, time.monotonic() + UNCLAIMED_SECONDS)
             self._unlock(instance)
+
+    async def _check_arguments(self, job: Turns, first: Execution, assignment: Entry) -> None:
+        """Replays a copy as if the new commands had been recorded. Raises Blocked if the copy differs."""
+        activation, journal = assignment["input"]["activation"], (await self._journal(assignment, 0))[0]
+        for each in first.commands:
+            journal += as_recorded(command := parse_json(each.text), each.mark)
+            if command.get("name") == RUN_NAME:
+                journal.append({"type": "result", "seq": math.inf, "ref": each.ref, "value": command["output"]})
+        copy, outcomes = replay(first.definition, first.instance, journal, activation["after"])
+        copy.identity, copy.origin, copy.is_trial = first.identity, first.origin, True
+        try:
+            await job.deliver(copy, [each for each in outcomes if each["seq"] <= activation["until"]])
+        finally:
+            copy.drop()
 
     async def _try(self, job: Turns, definition: Definition, assignment: Mapping[str, Any], call: Call) -> bytes:
         """Finds out, without any effect, whether an instance could move to this build."""

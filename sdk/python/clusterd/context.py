@@ -6,6 +6,7 @@ import functools
 import inspect
 import itertools
 import os
+import sys
 import threading
 from typing import Any, Awaitable, Callable, Coroutine, Mapping, NoReturn, Sequence, TypedDict, Unpack, overload
 from uuid import UUID
@@ -19,7 +20,8 @@ from .definitions import Arguments, Target, Task, signal_type, target_of
 from .events import SIGNAL_PREFIX, Emitted, checked_event, event_members
 from .handles import NO_VALUE, EventType, SignalType, hint_for, signal_name
 from .loop import dismiss, end_of, pass_on
-from .operations import Child, Pending, Wait, ask, message
+from .marks import digests_of
+from .operations import Child, Operation, Pending, Wait, ask, message
 from .refusals import refuses
 from .requests import Request
 from .sending import pack_bare
@@ -125,10 +127,10 @@ class Context:
             return self._execution.digest(f"step {step.ref} {number}")
         return self._execution.draw() if running_loop() is self._execution.loop else os.urandom(16)
 
-    def _issue(self, op: str, name: str, hint: Any = Any, **members: Any) -> Pending[Any]:
+    def _issue(self, op: str, name: str, hint: Any = Any, digests: Any = None, **members: Any) -> Pending[Any]:
         given = {key: value for key, value in members.items() if value is not None}
         kind: Any = Child if op == "start" else Wait if op == "signal" else Pending
-        operation: Pending[Any] = self._execution.issue(op, name, given, kind)  # type: ignore[assignment]
+        operation: Pending[Any] = self._execution.issue(op, name, given, kind, digests)  # type: ignore[assignment]
         operation._expect(hint, f"the signal {name}" if op == "signal" else "the result")
         return operation
 
@@ -229,11 +231,14 @@ class Context:
         if not isinstance(rate, str) and rate is not None:
             raise TypeError(f"a rate must be text such as \"10/s\", but is {rate!r:.100}")
         execution, capture = self._execution, Capture(function, args)
+        digests = None
+        if execution.identity is not None:
+            digests = digests_of(function, args, sys._getframe(1), execution.definition.function)
         if retries is backoff is backoff_max is None and type is Any and not (is_limited or interruptible or jitter):
-            operation = execution.issue("run", name, {})
+            operation = execution.issue("run", name, {}, Operation, digests)
         else:
             operation = self._issue(
-                "run", name, type, retries=retries, backoff_ms=optional_ms(backoff),
+                "run", name, type, digests, retries=retries, backoff_ms=optional_ms(backoff),
                 backoff_max_ms=optional_ms(backoff_max), interruptible=bool(interruptible) or None, rate=rate,
                 concurrency=concurrency, limit_by=to_json(limit_by), jitter=bool(jitter) or None,
             )

@@ -16,7 +16,7 @@ from typing import Any, Callable, Iterator, Mapping, NoReturn, Sequence
 
 import msgspec
 
-from . import asyncio_private, closing, decoding, failures, receiving, run_changes
+from . import asyncio_private, closing, decoding, failures, marks, receiving, run_changes
 from .asyncio_private import running_loop
 from .calls import running_call
 from .cancellation import Cancellation
@@ -29,7 +29,7 @@ from .json_text import PlainText, encode, encode_value, parse_json
 from .logs import Log, current_log
 from .loop import Loop, handled_error, handling, nondeterminism, note_handling
 from .middleware import around_workflow
-from .mismatches import CLIENT_WRITE, DIRECT_CALL, calling_line, label, waiting_line
+from .mismatches import CLIENT_WRITE, DIRECT_CALL, OTHER_ARGUMENTS, calling_line, label, waiting_line
 from .operations import Operation, Wait, encode_command
 from .retrying import Aftermath
 from .sending import Packed, pack, pack_result
@@ -50,6 +50,7 @@ class Command(msgspec.Struct):
     ref: int
     seq: int  # The outcome during which it was issued.
     text: bytes
+    mark: tuple[str, Mapping[str, str]] | None = None
 
 
 def _is_optional(operation: Entry) -> bool:
@@ -68,7 +69,7 @@ class Execution:
         "has_journal", "_cancel_comes", "_stopped_seq", "_moved_on", "_early", "_overtaken_at", "_rehearsal",
         "_stretch", "_first_ref", "next_ref", "_started_ms", "settled", "_draws", "_last_draw", "_seed", "source",
         "_changes", "_main", "_blocked", "_warned", "_finished", "_must_unwind", "aftermath",
-        "_closing", "withheld", "_unrecorded", "watches_runs", "_is_rehearsal", "__weakref__",
+        "_closing", "withheld", "_unrecorded", "watches_runs", "_is_rehearsal", "identity", "__weakref__",
     )
 
     def __init__(self, definition: Definition, instance: int, journal: Sequence[Entry] = ()) -> None:
@@ -105,6 +106,7 @@ class Execution:
         self.notes: list[str] | None = None  # In `check`, it gets the differences that only cause a warning.
         self.misfit = ""  # Describes the last value of the replay that has not fitted its type.
         self.comparison: Comparison | None = None  # Set if the replay decides on a move to this build.
+        self.identity: str | None = None  # With that of its code, it marks operations and compares their arguments.
         self.cancelled = False
         self.interrupted: list[str] = []
         self.may_start = True  # The runs among the commands may begin before the cluster has recorded them.
@@ -498,7 +500,8 @@ class Execution:
         return [self._recorded[each]["name"] for each in range(self.next_ref, ref)], upcoming
 
     def issue(
-        self, op: str, name: str, members: Mapping[str, Any], kind: type[Operation[Any]] = Operation
+        self, op: str, name: str, members: Mapping[str, Any], kind: type[Operation[Any]] = Operation,
+        digests: Mapping[str, str] | None = None,
     ) -> Operation[Any]:
         """Raises TypeError or ValueError, before anything has changed, if the command cannot be sent."""
         self.check_caller()
@@ -518,12 +521,12 @@ class Execution:
         if op == "signal":
             operation.members = members
         if not self.ended and (not self._closing or self._closing.admits(self, operation)):
-            self._open(operation, text)
+            self._open(operation, text, digests)
         elif (self._finished or self._closing) and op in EFFECTS:
             self.warn(f"{name} did not run, because the function had ended when a task or a `finally` block reached it")
         return operation
 
-    def _open(self, operation: Operation[Any], text: bytes) -> None:
+    def _open(self, operation: Operation[Any], text: bytes, digests: Mapping[str, str] | None = None) -> None:
         """Gives an operation the next ref, and sends its command unless the journal has it."""
         op, name = operation.op, operation.name
         while self.next_ref in self._recorded and self.next_ref in self._optional and op != "changed":
@@ -534,15 +537,18 @@ class Execution:
         operation.ref = ref = self.next_ref
         operation.recorded = self._recorded.pop(ref, operation.recorded)
         draws, self._last_draw = (0, self._last_draw) if op == "changed" else (self._last_draw, 0)
+        mark = (self.identity, digests or {}) if self.identity is not None and op in EFFECTS else None
         if not operation.recorded:
             drawn = b'"draws":%d,' % draws if draws else b""
-            self.commands.append(Command(op, ref, self.seq, b'{"ref":%d,%b%b' % (ref, drawn, text[1:])))
+            self.commands.append(Command(op, ref, self.seq, b'{"ref":%d,%b%b' % (ref, drawn, text[1:]), mark))
         elif (operation.recorded["op"], operation.recorded["name"]) != (op, name):
             self._differ(operation.recorded, f"issued {label({'op': op, 'name': name})}")
         elif op == "signal" and ("batch_max" in operation.recorded) != ("batch_max" in operation.members):
             self._differ(operation.recorded, f"issued {label({**operation.members, 'op': op, 'name': name})}")
         elif self.comparison and (difference := self.comparison.difference(operation.recorded, text, draws)):
             self._differ(operation.recorded, difference)
+        elif mark and (difference := marks.difference(operation.recorded, text, *mark)):
+            self._differ(operation.recorded, difference, OTHER_ARGUMENTS)
         self.next_ref += 1
         self.settled = self.seq
         if op != "changed":
@@ -630,8 +636,8 @@ class Execution:
 
     # Messages
 
-    def _differ(self, recorded: Entry, instead: str) -> None:
-        self._blocked = self._mismatch(recorded, f"{instead} at {calling_line()}")
+    def _differ(self, recorded: Entry, instead: str, advice: str = "") -> None:
+        self._blocked = self._mismatch(recorded, f"{instead} at {calling_line()}{advice}")
         self._halt()
 
     def _mismatch(self, recorded: Entry | None, instead: str) -> Blocked:

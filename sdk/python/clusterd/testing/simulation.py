@@ -421,8 +421,8 @@ class Simulation:
             self._end(instance, command)
         else:
             name = "" if "names" in command else command.get("name", op)
-            instance.operations[ref] = {"type": "operation", "ref": ref, "op": op, "name": name}
-            instance.operations[ref].update({each: command[each] for each in command.keys() & {"accepts", "batch_max"}})
+            kept = {each: command[each] for each in command.keys() & {"accepts", "batch_max", "mark"}}
+            instance.operations[ref] = {"type": "operation", "ref": ref, "op": op, "name": name, **kept}
             instance.journal.append(instance.operations[ref])
             if op != "changed":
                 instance.open[ref] = command
@@ -709,16 +709,18 @@ def _invoke(call: Call, function: Callable[[], Any], convert: Callable[[Any], by
 
 
 def _commands(execution: Execution, outcomes: Any) -> list[Entry]:
+    execution.identity = ""
     try:
         execution.deliver(*copy.deepcopy(outcomes))  # The function may change a value, which a replay needs as it was.
         execution.conclude()
     except Blocked as error:
         kind = NondeterminismError if error.reason == "mismatch" else Error
         raise kind(f"{execution.definition.name} cannot continue: {error}") from error.__cause__
-    return [parse_json(command.text) for command in execution.commands]
+    return [{**parse_json(each.text), **({"mark": each.mark} if each.mark else {})} for each in execution.commands]
 
 
 def _compare(first: list[Entry], again: list[Entry]) -> None:
     for one, other in itertools.zip_longest(first, again, fillvalue=cast(Entry, {})):
+        one, other = [{name: each[name] for name in each if name != "mark"} for each in (one, other)]
         if {**one, "traceback": None} != {**other, "traceback": None}:
             raise NondeterminismError(f"the function issued {one or 'nothing'}, but its replay {other or 'nothing'}")

@@ -17,7 +17,8 @@ import { outline } from "./defaults.js";
 import { Draws } from "./draws.js";
 import { Failures } from "./failures.js";
 import type { Journal, Outcome, Recorded, Success } from "./journal.js";
-import { IGNORED, LOST_VERDICT, NOT_DURABLE, notIssued } from "./mistakes.js";
+import { differenceFrom, markOf } from "./marks.js";
+import { IGNORED, LOST_VERDICT, NOT_DURABLE, notIssued, OTHER_ARGUMENTS } from "./mistakes.js";
 import { ancestry, errorOf, holdBack, isMessage, isOptional, isStep, label, sourceLine } from "./operations.js";
 import { clientWrite, type Command, type Issue, type NewOperation, type Open, type Origin } from "./operations.js";
 import type { Pending, Unread } from "./pending.js";
@@ -49,6 +50,7 @@ export class Execution {
   isSilent = false; // Set if it is replayed only to see what it does, and none of its commands is sent.
   /** Set if the replay decides whether the instance may move to this code, so that any doubt blocks it. */
   trial?: Comparison;
+  identity?: string; // With that of its code, it marks operations and compares their arguments.
   /**
    * Set in `check`: a renamed field blocks it, and so does a failure on its arguments or on old outcomes. This list gets
    * the fields that may have been renamed in a value without a verdict.
@@ -577,8 +579,11 @@ export class Execution {
     const draws = this.#draws.takeLast();
     const isOther = recorded && (recorded.op !== op || recorded.name !== name || !recorded.batch_max !== !open.isBatch);
     const difference = isOther ? `issues ${label(open)}` : recorded && this.trial?.difference(recorded, members, draws);
-    if (difference) {
-      this.#differ(ref, `${difference} ${sourceLine()}`);
+    const isMarked = this.identity !== undefined && (isStep(open) || isMessage(open));
+    const mark = isMarked ? markOf(this.identity!, run?.args) : undefined;
+    const other = !difference && recorded && mark && differenceFrom(recorded, mark, members);
+    if (difference || other) {
+      this.#differ(ref, `${difference ?? other} ${sourceLine()}${other ? OTHER_ARGUMENTS : ""}`);
       return 0;
     }
     this.#open.set(ref, { op, name, instance, isDetached, resolve, reject, run, branch, position });
@@ -590,7 +595,7 @@ export class Execution {
     const isCleanUp = isStep(open) && ancestry(branch).some((one) => one.cancellation && !one.isShield);
     const trace = isMessage(open) && this.outgoingTrace ? `,"traceparent":"${this.outgoingTrace}"` : "";
     const extras = (isCleanUp ? ',"cleanup":true' : trace) + (draws > 0 ? `,"draws":${draws}` : "");
-    if (!recorded) this.commands.push({ text: `{"op":"${op}","ref":${ref}${members}}`, extras, run, ref });
+    if (!recorded) this.commands.push({ text: `{"op":"${op}","ref":${ref}${members}}`, extras, run, ref, mark });
     if (!run) return ref;
     run.isCleanUp = isCleanUp;
     run.ref = ref;

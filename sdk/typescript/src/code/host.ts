@@ -16,9 +16,11 @@ import { HttpUplink } from "../uplink.js";
 import type { Functions } from "../worker.js";
 import { ANSWER_COMMANDS, extend, replay, takeAnswer } from "./answer.js";
 import { delayedCancel, placeCancel } from "./cancellation.js";
+import { checks } from "./checks.js";
 import { Comparison } from "./comparison.js";
 import { Execution } from "./execution.js";
 import { readJournal, type Journal, type Outcome } from "./journal.js";
+import { addCommands, letClockAdvance } from "./marks.js";
 import type { Command } from "./operations.js";
 import { Replayer, type Source } from "./replayer.js";
 import type { Run } from "./run.js";
@@ -29,6 +31,7 @@ const KEPT_CHARACTERS_MIN = 32; // The node sends a shorter result back, which c
 const ADOPTION_MS = 30000;
 const REPLAYER_MS = 30000; // How long an unused replayer keeps its journal.
 const STALLED_MAX = 1000;
+const CHECKED_OPERATIONS = process.env.CLUSTERD_DEV === "1" ? checks.runsMax : 0; // Under `clusterctl dev`.
 
 interface Activation {
   after: number;
@@ -262,7 +265,13 @@ export class Host {
     execution.origin.retried = retried;
     execution.mayHoldBody = true;
     if (assignment.isPlain) for (const entry of entries ?? []) if (entry.type === "result") entry.isPlain = true;
-    const activate = () => this.#activate(serving, execution);
+    execution.identity = CHECKED_OPERATIONS ? "" : undefined;
+    const goOn = () => this.#activate(serving, execution);
+    const activate = () => {
+      const last = CHECKED_OPERATIONS ? execution.commands.findLast(({ mark }) => mark) : undefined;
+      if (!last || last.ref! > CHECKED_OPERATIONS || execution.blocked) return goOn();
+      this.#checkArguments(assignment, execution, after, until).then(goOn, (error) => serving.finish(unreadable(error)));
+    };
     execution.onRun = (run, isNew) => {
       const mayStart =
         isNew && execution.mayStart(run) && (execution.commands.length <= ANSWER_COMMANDS || hasTimeLeft());
@@ -277,6 +286,15 @@ export class Host {
       ? this.#readNew(assignment, execution, known.until).then(({ outcomes }) => execution.deliver(outcomes, until))
       : this.#read(assignment).then((journal) => replay(execution, { ...journal, answered: after }, until));
     caughtUp.then(activate, (error) => serving.finish(unreadable(error)));
+  }
+
+  /** Replays a copy as if the new commands had been recorded, and blocks the function if the copy differs. */
+  async #checkArguments(assignment: Assignment, first: Execution, answered: number, until: number): Promise<void> {
+    const journal = { ...(await this.#read(assignment)), answered };
+    addCommands(journal, first.commands);
+    letClockAdvance();
+    const { blocked: why } = await replay(Object.assign(first.fresh(), { identity: first.identity }), journal, until);
+    if (why) first.block(why.reason, why.message);
   }
 
   #activate(serving: Serving, execution: Execution): void {

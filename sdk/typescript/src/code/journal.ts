@@ -2,6 +2,7 @@
 import type { Coder } from "../coding.js";
 import type { SentCause } from "../errors.js";
 import { withQuery, type Query, type Transport } from "../transport.js";
+import type { Mark } from "./marks.js";
 
 export interface Failure {
   cause: string;
@@ -53,6 +54,7 @@ export interface Recorded {
   name: string;
   cancelled?: boolean;
   batch_max?: number;
+  mark?: Mark;
   /** Only a trial gets these two. */
   given?: Record<string, unknown>;
   draws?: number;

@@ -2,6 +2,7 @@
 import type { Scope } from "../ambient.js";
 import { extrasOf, RequestError, StepError, TimeoutError } from "../errors.js";
 import type { Failure, Recorded, Success } from "./journal.js";
+import type { Mark } from "./marks.js";
 import type { Run } from "./run.js";
 import { DEFAULTS } from "./verdicts.js";
 
@@ -25,6 +26,7 @@ export interface Command {
   ref?: number;
   /** The operation, if this is a run that the worker may still start before it sends the command. */
   run?: Run;
+  mark?: Mark;
 }
 
 /** An operation that a rehearsal has issued while it got the outcome at `position`. */

@@ -4,8 +4,10 @@ import { isDeepStrictEqual } from "node:util";
 import { Attempt, recordedTraceback, type Result, type Work } from "../calls.js";
 import { replay, textOf } from "../code/answer.js";
 import { delayedCancel, placeCancel } from "../code/cancellation.js";
+import { checks } from "../code/checks.js";
 import { Execution } from "../code/execution.js";
 import { toJournal, type Failure, type Journal, type Outcome, type Recorded } from "../code/journal.js";
+import { addCommands, asRecorded, letClockAdvance } from "../code/marks.js";
 import { Replayer } from "../code/replayer.js";
 import type { Run } from "../code/run.js";
 import type { WorkflowCode } from "../definitions.js";
@@ -304,6 +306,7 @@ export class Model {
       if (this.#cancel === "asked" || !execution.mayStart(run)) return run.keepVariables();
       this.#begun.set(run.ref, this.#attempt(run.name, run.ref, 1, this.#workOf(run.name, run)!, true));
     };
+    execution.identity = "";
     await execution.deliver(outcomes);
     if (execution.blocked) throw new ClusterdError(execution.blocked.message);
     if (this.world.options.replay !== false) await this.#compareWithReplay(execution);
@@ -311,7 +314,11 @@ export class Model {
     this.logged += execution.logged;
     execution.logged = "";
     if (execution.outbox) this.#uplink(0, 1).send(execution.outbox);
-    for (const command of execution.commands.splice(0)) this.#carryOut(decode(textOf(command)) as Command, command.run);
+    for (const command of execution.commands.splice(0)) {
+      const recorded = asRecorded(command);
+      if (recorded) this.#operations.set(recorded.ref, recorded);
+      this.#carryOut(decode(textOf(command)) as Command, command.run);
+    }
     for (const attempt of this.#held.splice(0)) this.world.later(0, attempt);
     this.#recordMessage();
   }
@@ -362,12 +369,9 @@ export class Model {
   async #compareWithReplay(first: Execution): Promise<void> {
     const journal = this.#journal();
     // New defaults may be random, so the replay gets them as if they had been recorded.
-    for (const { text } of first.commands.filter(isDefaults)) {
-      const { ref, name, output } = decode(text) as Command;
-      journal.operations.set(ref, { type: "operation", ref, op: "run", name });
-      journal.outcomes.push({ seq: Infinity, time_ms: 0, type: "result", ref, value: output });
-    }
-    const second = await replay(first.fresh(), journal, this.#seq);
+    addCommands(journal, first.commands.filter(isDefaults));
+    if (journal.operations.size < checks.runsMax && first.commands.some(({ mark }) => mark)) letClockAdvance();
+    const second = await replay(Object.assign(first.fresh(), { identity: first.identity }), journal, this.#seq);
     if (second.blocked) throw new NondeterminismError(second.blocked.message);
     // A stack has the frames of the caller too.
     const [these, those] = [first, second].map(({ commands }) =>
@@ -403,8 +407,6 @@ export class Model {
       this.failure = { cause: "error", message, type, traceback, details, caused_by };
       return this.#end("failed");
     }
-    const { batch_max } = command;
-    this.#operations.set(ref, { type: "operation", ref, op, name: command.names ? "" : (name ?? op), batch_max });
     this.#nextRef = ref + 1;
     if (op !== "changed") this.#open.add(ref);
     if (op === "run" && !run) this.#resolve(ref, packedIn(command, "output"));
