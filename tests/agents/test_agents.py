@@ -1,5 +1,6 @@
 """Both adapters against a mock model and a real node. run.sh provides the frameworks."""
 
+import contextlib
 import os
 import subprocess
 import sys
@@ -129,8 +130,10 @@ def test_a_kill_spares_the_parallel_tool_that_has_finished(setup):
 def test_a_declined_tool_does_not_run_and_only_a_boolean_decides(setup, way):
     instance = setup.start("pay,search", **({"approval": way} if setup.name == "vercel" else {}))
     approval = setup.approval(instance)
-    for value in "yes", False:
-        setup.client.signal(instance, "approve", value, key=approval["id"])
+    is_declared = setup.name != "vercel"  # The cluster knows the type of a Python wait.
+    with pytest.raises(clusterd.APIError, match="expected Bool") if is_declared else contextlib.nullcontext():
+        setup.client.signal(instance, "approve", "yes", key=approval["id"])
+    setup.client.signal(instance, "approve", False, key=approval["id"])
     assert setup.client.wait(instance, 180)["text"] == "All is done."
     assert setup.model.calls == {"model 0": 1, "search": 1, "model 1": 1}
     assert setup.client.published(instance) == {"approval": None}

@@ -41,7 +41,7 @@ test("an unknown option is refused before anything starts", async (t) => {
   await refuses("concurency", () => new Worker({ concurency: 2, maxCalls: 5 }));
   await refuses("encryption", () => new Outbox({ query() {} }, { encryption: {} }));
   await refuses("isolationLevel", () => new Database({}).transact(() => {}, { isolationLevel: "serializable" }));
-  assert.deepEqual(await node.client.list(), []);
+  assert.deepEqual(await Array.fromAsync(node.client.list()), []);
 });
 
 test("a node runs tasks", async (t) => {

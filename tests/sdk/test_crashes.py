@@ -1,6 +1,7 @@
 """The crash test names the step with a hidden fault, and accepts correct workflows."""
 
 import asyncio
+import collections
 import dataclasses
 import uuid
 
@@ -58,11 +59,12 @@ async def has_the_attempt_in_its_key(ctx):
 
 
 async def has_a_random_key(ctx):
-    await ctx.run("pay", once, "a", str(uuid.uuid4()))
+    payment = {"key": str(uuid.uuid4())}  # A replay compares only immutable values.
+    await ctx.run("pay", lambda: once("a", payment["key"]))
 
 
 async def remembers_in_memory(ctx):
-    sent = {}
+    sent = collections.UserDict()  # A change to a plain dictionary would fail the clean run.
     await ctx.run("mail", lambda: sent.get("a") or sent.update(a=insert("a") or True))
 
 
@@ -72,7 +74,7 @@ async def has_an_effect_outside_steps(ctx):
 
 
 async def returns_through_a_variable(ctx):
-    found = {}
+    found = collections.UserDict()
     await ctx.run("find", lambda: found.update(name="ann"))
     await ctx.run("greet", lambda: once(found.get("name", "nobody")))
 
