@@ -155,7 +155,10 @@ test("options for a call fail the function, and another surplus argument warns o
   const main = (ctx, { surplus }) => Promise.all([1, 2].map((n) => ctx.call(double, { n }, surplus)));
   const [cluster, workflow] = [new sdk.TestCluster(worker), worker.workflow("Main", main)];
   assert.deepEqual(await cluster.run(workflow, { surplus: 5 }), [2, 4]);
-  await assert.rejects(cluster.run(workflow, { surplus: { retries: 5 } }), /ctx.call\(\) has no argument 3; it takes 2/);
+  await assert.rejects(
+    cluster.run(workflow, { surplus: { retries: 5 } }),
+    /ctx.call\(\) has no argument 3; it takes 2/,
+  );
   assert.throws(() => cluster.away(1, 1000), /needs an object of options as argument 2/);
   assert.deepEqual(printed(), ["warning: ctx.call() has no argument 3; it takes 2"]);
 });

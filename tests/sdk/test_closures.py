@@ -7,7 +7,9 @@ import dataclasses
 import datetime
 import functools
 import pickle
+import sys
 import threading
+import types
 import typing
 import zoneinfo
 
@@ -217,11 +219,14 @@ SHARED = {"rows": []}
     ("index['inner'].append(1)", "index"), ("large.pop()", "large"), ("given.clear()", "given"),
     ("len(rows) + len(large)", None), ("index.update(a=1.0 * 1)", None), ("alias.append(1)", None),
     ("SHARED['rows'].append(1)", None), ("setattr(order, 'order', 2)", None), ("groups['a']", None),
+    ("CACHE.update(made=object())", None),
 ])
-def test_a_run_that_changes_a_container_of_the_function_fails_the_instance(change, named):
+def test_a_run_that_changes_a_container_of_the_function_fails_the_instance(monkeypatch, change, named):
+    monkeypatch.setitem(sys.modules, "imported_late", types.SimpleNamespace(CACHE={}))
     source = f"""async def workflow(ctx, given):
         rows, index, seen, large = [], dict(a=1, inner=[]), set(), [0] * 5000
         alias, order, groups = SHARED["rows"], Refund(1), collections.defaultdict(list)
+        from imported_late import CACHE
         add = lambda: rows.append(1)
         try:
             await ctx.run("fetch", lambda: [{change}, 7][1])

@@ -17,7 +17,7 @@ LABEL = "\nRaised as an instance of: "
 
 
 class _OwnBases(type):
-    """Hides the bases from the standard library and this package, so that a step's timeout is not taken for a wait's."""
+    """Hides the bases of the standard library and this package, so that a step's timeout is not a wait's."""
 
     def mro(cls) -> list[type]:
         return [each for each in super().mro() if each is cls or each in StepError.__mro__ or _is_own(each)]

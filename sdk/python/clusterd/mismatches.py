@@ -9,8 +9,8 @@ CLIENT_WRITE = ("the function writes through a client at {}, which every replay 
                 "sent; move it into ctx.run, or use ctx.start or ctx.send")
 DIRECT_CALL = ("the function calls the step {0} directly at {1}, which every replay would repeat, so the step did not "
                "run; use `await ctx.call({0}, ...)`")
-OTHER_ARGUMENTS = ("; a replay must compute the same arguments, so use ctx.now, ctx.random and ctx.uuid, sort each set, "
-                   "and read other data in a step")
+OTHER_ARGUMENTS = ("; a replay must compute the same arguments, so use ctx.now, ctx.random and ctx.uuid, sort each "
+                   "set, and read other data in a step")
 
 
 def line_of(frames: Iterable[Any]) -> str:

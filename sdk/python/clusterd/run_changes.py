@@ -30,8 +30,13 @@ def is_foreign(module: object) -> bool:
 
 def outlives(value: object, definition: Definition) -> bool:
     """Whether the program can reach an object without a running function, as through a module's variable."""
-    pending: list[Any] = [definition.function, definition.scope, definition.middleware]
     seen: set[int] = set()
+    # The first search is short if it succeeds. The second finds what the function has imported itself.
+    nearest = [definition.function, definition.scope, definition.middleware]
+    return _reaches(nearest, value, seen) or _reaches(list(sys.modules.values()), value, seen)
+
+
+def _reaches(pending: list[Any], value: object, seen: set[int]) -> bool:
     for each in pending:
         if each is value:
             return True
@@ -39,8 +44,10 @@ def outlives(value: object, definition: Definition) -> bool:
         if kind in ATOMS or id(each) in seen or issubclass(kind, RUNNING):
             continue
         seen.add(id(each))
-        is_ours = str(kind.__module__).partition(".")[0] == __package__
-        if not is_ours and not (kind is dict and is_foreign(each.get("__name__"))):
+        if kind is dict and is_foreign(each.get("__name__")):
+            if id(value) in map(id, list(each.values())):
+                return True
+        elif str(kind.__module__).partition(".")[0] != __package__:
             pending += gc.get_referents(each)
     return False
 

@@ -270,7 +270,9 @@ export class Host {
     const activate = () => {
       const last = CHECKED_OPERATIONS ? execution.commands.findLast(({ mark }) => mark) : undefined;
       if (!last || last.ref! > CHECKED_OPERATIONS || execution.blocked) return goOn();
-      this.#checkArguments(assignment, execution, after, until).then(goOn, (error) => serving.finish(unreadable(error)));
+      this.#checkArguments(assignment, execution, after, until).then(goOn, (error) =>
+        serving.finish(unreadable(error)),
+      );
     };
     execution.onRun = (run, isNew) => {
       const mayStart =
