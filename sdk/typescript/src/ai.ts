@@ -1,7 +1,9 @@
 // Makes `generateText` of the Vercel AI SDK durable. Its loop runs in the workflow function, with a model and tools whose
 // calls are steps. The caller passes the function in, so this module imports nothing of the framework.
+import { scopes } from "./ambient.js";
 import type { Call } from "./calls.js";
 import type { Context } from "./code/context.js";
+import type { Execution } from "./code/execution.js";
 import type { RunOptions } from "./code/handles.js";
 import { checkOptions, type Schema } from "./definitions.js";
 import { CancelledError, NondeterminismError, NonRetryableError, RetryableError, StepError } from "./errors.js";
@@ -90,10 +92,12 @@ export function durable<Generate extends (settings: never) => Promise<unknown>>(
       given?.model ? { ...given, model: durableModel(given.model, callModel, stream) } : given;
     const tools = new Tools(step, (tool, name, reason) => {
       if (!ctx.changed("clusterd:lost-change")) return; // An agent of release 0.11 went on.
-      throw (fatal ??= new NondeterminismError(
+      fatal = new NondeterminismError(
         `the tool ${tool} changed ${name} in the agent's context, ${reason}, so a restart would lose the change; ` +
           "let the tool return that data, or give it a member of its own with plain data",
-      ));
+      );
+      (scopes.getStore()!.player as Execution).abort(fatal);
+      throw fatal;
     });
     const result = await generateText({
       ...withModel(settings),

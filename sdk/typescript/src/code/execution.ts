@@ -501,6 +501,11 @@ export class Execution {
     return next?.op === op && next.name === name;
   }
 
+  /** Fails the instance, whatever the function catches. */
+  abort(error: Error): void {
+    if (this.#isAlive()) this.#fail(error);
+  }
+
   #fail(thrown: unknown, hasStack = true): void {
     if (this.own && !this.over) this.own.error = thrown;
     const { type, message, traceback, extras } = describe(thrown);
