@@ -11,6 +11,7 @@ import { activityPage } from "./pages/activity.js";
 import { backupsPage } from "./pages/backups.js";
 import { coordinationPage } from "./pages/coordination.js";
 import { definitionPage, definitionsPage } from "./pages/definitions.js";
+import { eventsPage } from "./pages/events.js";
 import { instancePage } from "./pages/instance.js";
 import { instancesPage } from "./pages/instances.js";
 import { jobPage } from "./pages/job.js";
@@ -38,6 +39,7 @@ const PAGES = new Map([
   ["workflows/*", instancePage],
   ["charts", activityPage],
   ["queues", queuesPage],
+  ["events", eventsPage],
   ["workers", workersPage],
   ["start", startPage],
   ["start/*", startPage],

@@ -26,7 +26,7 @@
 /* A scope or a link hides the rows of other instances in these tables and views, and limits no others. The copy of a view
  * in a namespace reads other tables, so step_result is listed for reused_call. */
 #define SCOPED_TABLES " pi_instance request stream pi_call pi_history pi_usage reused_call step_result pi_event signal" \
-	" value_types published instance_parent instance_label instance_deadline instance_fork "
+	" value_types published instance_parent instance_label instance_deadline instance_fork event event_receipt "
 
 #define NAMESPACE_TABLES(X) \
 	X("namespace", "t.name || '~' = calling_prefix() OR NOT calling_confined()", "", "", false) \
@@ -55,6 +55,7 @@
 	BY_INSTANCE(X, "file_release") BY_INSTANCE(X, "stream") BY_INSTANCE(X, "stream_chunk") \
 	BY_INSTANCE(X, "stream_writer") BY_INSTANCE(X, "call_entry") BY_INSTANCE(X, "event_listener") \
 	BY_INSTANCE(X, "displaced_start") BY_INSTANCE(X, "replaced_instance") \
+	BY_NAME(X, "event", "name", false) X("event_receipt", VIA("event", "event", "{name o.name}"), "", "", false) \
 	BY_NAME(X, "call_queue", "process", false) \
 	X("call_lane", OF_QUEUE, "", "", false) X("call_share", OF_QUEUE, "", "", false) \
 	BY_TEXT(X, "queue_limit", "name") BY_TEXT(X, "kv", "key") BY_TEXT(X, "kv_change", "key") \

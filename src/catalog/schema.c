@@ -51,6 +51,7 @@
 #include "catalog/schema13/registrars.h"
 #include "catalog/schema13/value_types.h"
 #include "catalog/schema14/call_values.h"
+#include "catalog/schema14/event_log.h"
 
 #include <assert.h>
 
@@ -566,6 +567,7 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 
 	/* 14. Nothing new that servers compare is written until the cluster uses state machine version 13. */
 	SCHEMA_14_CALL_VALUES
+	SCHEMA_14_EVENT_LOG
 	"CREATE INDEX pi_instance_waiting ON pi_instance (process, phase) WHERE " SQL_INSTANCE_WAITS ";"
 };
 

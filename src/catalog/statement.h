@@ -11,6 +11,7 @@
 #include "catalog/tables/chunk_statements.h"
 #include "catalog/tables/code_statements.h"
 #include "catalog/tables/elections.h"
+#include "catalog/tables/event_statements.h"
 #include "catalog/tables/held.h"
 #include "catalog/tables/jobs/job_statements.h"
 #include "catalog/tables/jobs/networks.h"
@@ -64,6 +65,7 @@ enum statement_id {
 	STATEMENT_QUEUE_LEAVE,
 	STATEMENT_QUEUE_FIRST,
 	OPERATING_STATEMENTS(CODE_STATEMENT_ID)
+	EVENT_STATEMENTS(CODE_STATEMENT_ID)
 	CALL_QUEUE_STATEMENTS(CODE_STATEMENT_ID)
 	BACKUP_STATEMENTS(CODE_STATEMENT_ID)
 	STORED_FILE_STATEMENTS(CODE_STATEMENT_ID)

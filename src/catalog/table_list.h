@@ -107,11 +107,13 @@
 	HASHED("quota", "owner", "Limits on what one person runs at a time") \
 	HASHED("account", "unix_user", "The uids to which personal tokens are bound") \
 	HASHED("step_policy", "job", "Internal: the partitions and defaults of the unfinished steps of people") \
-	HASHED("event_listener", "instance, name, key", "Events that unfinished or failed instances keep") \
+	HASHED("event_listener", "instance, name, key", "Names and keys of events for which instances have waited") \
 	HASHED("displaced_start", "instance, seq", "Arguments of starts that were debounced or skipped") \
 	HASHED("replaced_instance", "instance", "Instances that a later start has replaced") \
 	HASHED("program_run", "program, run", "The order of the deployments of a program of workers") \
 	HASHED("event_subscriber", "process", "Programs that have declared workflows with events") \
+	HASHED("event", "id", "Emitted events") \
+	HASHED("event_receipt", "instance, ref, event", "Instances that events have started or reached") \
 	OTHER("active_ingress", "The job of the ingress, while it is active") \
 	OTHER("applied_revision", "Outcomes of the revisions of applied projects") \
 	OTHER("attempt_usage", "CPU and memory used by attempts", "attempt") \
@@ -172,6 +174,8 @@
 	X("instance_parent", "instance parent ref started detached", NOBODY) \
 	X("instance_deadline", "instance duration_ms due_ms exceeded", NOBODY) \
 	X("instance_fork", "instance origin", NOBODY) \
+	X("event", "id name time_ms sender sender_instance state", NOBODY) \
+	X("event_receipt", "instance ref event role", NOBODY) \
 	X("timer", "due_ms instance ref", NOBODY) \
 	X("workflow_activity", "minute_ms process started retried completed failed cancelled total_ms longest_ms", NOBODY) \
 	X("call_queue", "id state process version priority troubled calls", NOBODY) \

@@ -217,7 +217,7 @@ static void namespace_table_write_value(const struct namespace_table *table, con
 /* Whether queries need an index on a column of this name. It has only ids or states, which all callers may learn. */
 static bool namespace_column_is_index(const struct namespace_table *table, const char *column)
 {
-	return has_word(" id instance ref job task topic seq parent origin version state finished_ms ", column) &&
+	return has_word(" id instance ref event job task topic seq parent origin version state finished_ms ", column) &&
 	       !has_word(table->names, column);
 }
 
@@ -236,6 +236,8 @@ static void write_scope_condition(const char *table, unsigned kind, struct buffe
 	const char *test = is_scope ? "in_scope(0, o.process)" : "o.id = calling_instance()";
 	if (strcmp(table, "pi_instance") == 0)
 		buffer_append_string(sql, is_scope ? "in_scope(0, t.process)" : "t.id = calling_instance()");
+	else if (strcmp(table, "event") == 0) /* A scope has the events that it could emit or await. */
+		buffer_append_string(sql, is_scope ? "in_scope(0, t.name)" : "0");
 	else
 		buffer_format(sql, VIA("pi_instance", "instance", "%s"), test);
 	if (strcmp(table, "instance_parent") == 0)

@@ -115,6 +115,8 @@ static const struct option options[] = {
          "maximum size of a workflow's file (default 64GiB)"},
 	{"program-kept", OPTION_DURATION, offsetof(struct config, program_kept), 100, 31536000000, "DURATION",
          "how long to keep a program or file after its last use, once nothing refers to it (default 10m)"},
+	{"test-clock", OPTION_SWITCH, offsetof(struct config, test_clock), 0, 0, "[true|false]",
+         "for tests with a single node: let admin skip time"},
 	{"trust-all", OPTION_SWITCH, offsetof(struct config, trust_all), 0, 0, "[true|false]",
          "give all steps and tasks the node's user, files and socket, unless they ask for isolation"},
 	{"sandbox", OPTION_SWITCH, offsetof(struct config, sandbox), 0, 0, "[true|false]",

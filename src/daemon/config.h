@@ -63,6 +63,7 @@ struct config {
 	bool sandbox;
 	bool sandbox_strict;
 	bool trust_all;
+	bool test_clock;
 	bool sandbox_image_root;
 	char *image_runtime; /* NULL: not set */
 	msec image_kept;

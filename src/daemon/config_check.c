@@ -82,6 +82,10 @@ int config_check(const struct config *config, struct error *error)
 	if (config->outbound_only && !config->agent)
 		return error_set(error, ERR_INVALID,
 		                 "other nodes must be able to connect to a server; outbound-only needs --role agent");
+	if (config->test_clock && (config->agent || config->join_count != 0 || config->expect > 1))
+		return error_set(
+			error, ERR_INVALID,
+			"test-clock is for a single node in a test; it cannot be combined with join or expect");
 	if (config->only_selected && !config->agent)
 		return error_set(error, ERR_INVALID,
 		                 "a server also runs the cluster's own jobs; only-selected needs --role agent");

@@ -41,6 +41,7 @@
 struct host {
 	struct config *config;
 	struct loop *loop;
+	msec skipped; /* With the option test-clock, the node's time is this far ahead of the system's. */
 	struct data_dir data; /* as it was found */
 	struct disk *disk;
 	struct catalog *catalog;

@@ -18,7 +18,16 @@ static msec host_now(void *context)
 
 static msec host_wall(void *context)
 {
-	return loop_wall(((struct host *)context)->loop);
+	const struct host *host = context;
+	return loop_wall(host->loop) + host->skipped;
+}
+
+static bool host_skip(void *context, msec duration)
+{
+	struct host *host = context;
+	if (host->config->test_clock)
+		host->skipped += duration;
+	return host->config->test_clock;
 }
 
 long long host_now_us(void *context)
@@ -476,6 +485,7 @@ static uint32_t host_find_uid(void *context, const char *name)
 const struct node_host host_wishes = {
 	.clock.now = host_now,
 	.clock.wall = host_wall,
+	.clock.skip = host_skip,
 	.clock.now_us = host_now_us,
 	.clock.zone = host_zone,
 	.log.append = host_append,

@@ -273,6 +273,12 @@ static void write_backlogs(struct buffer *out, struct node *node)
 	buffer_finish(&text);
 }
 
+static void write_events(struct buffer *out, const struct node *node)
+{
+	describe(out, "clusterd_events_emitted_total", "counter", "Events that the cluster has logged, on the leader.");
+	buffer_format(out, "clusterd_events_emitted_total %" PRIu64 "\n", node_events_emitted(node));
+}
+
 /* No character in the name of a job needs escaping. */
 static void write_jobs(struct buffer *out, const struct node *node)
 {
@@ -380,6 +386,7 @@ static void reply_metrics(struct exchange *exchange, const Clusterd__Wire__Respo
 	write_work(out, http->node);
 	write_waits(out, http->node);
 	write_backlogs(out, http->node);
+	write_events(out, http->node);
 	write_by_name(out, node_metrics(http->node));
 	write_jobs(out, http->node);
 	write_usage(out, buffer_slice(http->options.usage));

@@ -75,7 +75,7 @@ struct route_group {
 
 extern const struct route_group route_groups[]; /* a row without a name ends them */
 extern const struct route request_routes[], finished_routes[];
-extern const struct route selection_routes[], queue_routes[], project_routes[];
+extern const struct route selection_routes[], queue_routes[], project_routes[], event_log_routes[];
 extern const struct route backup_routes[], rpc_routes[];
 extern const struct route chunk_routes[], link_routes[], volume_routes[], log_routes[], usage_routes[];
 extern const struct route cluster_routes[], definition_routes[], workflow_routes[], event_routes[], worker_routes[],

@@ -22,7 +22,7 @@ const struct route_group route_groups[] = {
 	{"Workflows", workflow_routes}, {"Workflows", event_routes}, {"Workflows", file_routes},
 	{"Workflows", request_routes}, {"Workflows", finished_routes},
 	{"Workflows", selection_routes}, {"Workflows", queue_routes},
-	{"Workflows", code_routes},
+	{"Workflows", code_routes}, {"Workflows", event_log_routes},
 	{"Streams", chunk_routes}, {"Links", link_routes},
 	{"Definitions", definition_routes},
 	{"Workers", worker_routes}, {"Workers", worker_query_routes},

@@ -156,6 +156,11 @@ msec node_measure_waits(struct node *node)
 	return longest;
 }
 
+uint64_t node_events_emitted(const struct node *node)
+{
+	return counts(node) ? machine_last_event(node->machine) : 0;
+}
+
 void node_measure_backlogs(struct node *node)
 {
 	for (struct named_metrics *named = node->metrics.by_backlog; named != NULL; named = named->hh.next)

@@ -56,6 +56,8 @@ const struct node_metrics *node_metrics(const struct node *node);
 msec node_measure_waits(struct node *node);
 /* Updates `by_backlog`, at a cost that depends only on the number of workflows. Only the leader has backlogs. */
 void node_measure_backlogs(struct node *node);
+/* The number of events that the cluster has ever logged. Only the leader reports any. */
+uint64_t node_events_emitted(const struct node *node);
 /* How long ago the oldest batch job was submitted that has not started and runs no step; 0 if there is none. */
 msec node_longest_job_wait(const struct node *node);
 

@@ -92,6 +92,8 @@ struct node_host {
 	struct {
 		msec (*now)(void *context);         /* monotonic */
 		msec (*wall)(void *context);        /* since 1970 */
+		/* Sets `wall` forward. Returns false, or is NULL, unless the node was started for tests. */
+		bool (*skip)(void *context, msec duration);
 		long long (*now_us)(void *context); /* monotonic, not cached: to bound a stretch of work */
 		/* A time zone by its name, good as long as the node; ERR_NOT_FOUND, or it cannot be read. NULL: knows UTC only. */
 		int (*zone)(void *context, struct slice name, struct timetable_zone *ret_zone, struct error *error);

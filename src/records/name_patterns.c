@@ -7,7 +7,7 @@
 
 bool name_patterns_valid(struct slice patterns)
 {
-	static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_*";
+	static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_*./-";
 	bool in_pattern = false;
 	for (size_t i = 0; i < patterns.size; i++) {
 		if (!in_pattern &&
@@ -19,6 +19,18 @@ bool name_patterns_valid(struct slice patterns)
 		in_pattern = c != ',';
 	}
 	return in_pattern;
+}
+
+bool name_patterns_name_events(struct slice patterns)
+{
+	for (struct slice pattern; name_patterns_next(&patterns, &pattern);) {
+		pattern = name_short(pattern);
+		for (const char *mark = "./-"; *mark != '\0'; mark++) {
+			if (memchr(pattern.data, *mark, pattern.size) != nullptr)
+				return true;
+		}
+	}
+	return false;
 }
 
 bool name_patterns_next(struct slice *patterns, struct slice *ret_pattern)

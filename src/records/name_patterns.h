@@ -8,8 +8,10 @@
 /* Precedes the name of a worker job, in place of patterns. No pattern and no name of a token has a colon. */
 #define JOB_SCOPE_PREFIX "job:"
 
-/* A valid list has one or more patterns of letters, digits, `_` and `*`, so it needs no escaping in JSON or SQL. */
+/* A valid list has one or more patterns of letters, digits and `_ * . / -`, so it needs no escaping in JSON or SQL. */
 bool name_patterns_valid(struct slice patterns);
+/* Whether the list has one of `. / -`, which only the names of events contain. Such a list needs FEATURE_EVENT_LOG. */
+bool name_patterns_name_events(struct slice patterns);
 /* An empty list matches nothing. */
 bool name_patterns_match(struct slice patterns, struct slice name);
 /* Removes the first pattern from the list. Returns false if the list is empty. */

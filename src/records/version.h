@@ -228,6 +228,8 @@ enum {
 	FEATURE_OWN_JOBS = 13,     /* The nodes write the definitions of backups, the ingress and notices. */
 	FEATURE_SERIAL_RUNS = 13,  /* The debounced runs of one value do not overlap. */
 	FEATURE_HIDDEN_JOBS = 13,  /* The plan of a change names no job of another namespace. */
+	FEATURE_EVENT_LOG = 13,    /* Events are rows of a log, and a token's pattern can name any of them. */
+	FEATURE_FAILED_TYPES = 13, /* A failure handler gets the types of the failed instance's arguments. */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

@@ -80,8 +80,8 @@
 	X(SIGNAL, WRITE, LEADER, WRITE, NAMESPACE, FOR_CLIENTS | FOR_PIPELINE | FOR_LINK, never, request_signal, \
 	  (INSTANCE(instance) TEXT(instance_key) PLAIN(name, key)), .link = link_allows_signal) \
 	/* Its handler compares the event with the patterns of the token or of its job. */ \
-	X(EMIT, WRITE, LEADER, WRITE, NAMESPACE, FOR_CLIENTS, never, request_emit, (NAME(name) PLAIN(key)), \
-	  .starts_work = true) \
+	X(EMIT, WRITE, LEADER, WRITE, NAMESPACE, FOR_CLIENTS, never, request_emit, \
+	  (NAME(name) PLAIN(key) CHECKED(again)), .starts_work = true) \
 	/* The handlers of this and of AWAIT_REPLY check that a scope has the instance of a key or of a request. */ \
 	X(ASK, WRITE, LEADER, WRITE, NAMESPACE, FOR_CLIENTS | FOR_PIPELINE, ask_blocks, request_ask_instance, (), \
 	  .may_name_no_instance = true) \
@@ -116,6 +116,8 @@
 	/* The catalog */ \
 	X(CORRECT_TIME, WRITE, LEADER, ADMIN, CLUSTER, FOR_ROLES, never, request_correct_time, (), \
 	  .frees_space = true, .audit = {"time correct", NULL}) \
+	X(SKIP_TIME, WRITE, LEADER, ADMIN, CLUSTER, FOR_ROLES, never, request_skip_time, (), \
+	  .audit = {"time skip", NULL}) \
 	X(SET_SETTING, WRITE, LEADER, ADMIN, CLUSTER, FOR_ROLES, never, request_set_setting, (PLAIN(name, value)), \
 	  .frees_space = true, .audit = {"setting set", "name"}) \
 	X(DELETE_NAMESPACE, WRITE, LEADER, ADMIN, ANYWHERE, FOR_ROLES, never, request_delete_namespace, \

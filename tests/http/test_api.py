@@ -285,6 +285,19 @@ class Api(NodeTest):
     def test_emit(self) -> None:
         self.assertEqual(self.node.post("/v1/events/order.paid", {"key": 7, "value": 1}), {"started": 0, "woken": 0})
         self.refused(400, "invalid", "POST", "/v1/events/no!")
+        self.assertEqual([event["value"] for event in self.node.get("/v1/event-log?key=7")["items"]], [1])
+
+    def test_only_a_node_for_tests_skips_time(self) -> None:
+        self.refused(409, "conflict", "POST", "/v1/time/skip?duration=1s")
+        node = self.start("skipping", "--test-clock")
+        node.await_ready()
+        node.post("/v1/definitions", "workflow Later() -> Number { 1 }")
+        instance = node.post("/v1/workflows/Later/start?delay=30d")["id"]
+        node.post("/v1/time/skip?duration=29d")
+        self.assertEqual(node.get(f"/v1/instances/{instance}")["phase"], "delayed")
+        node.post("/v1/time/skip?duration=1d")
+        self.assertEqual(node.get(f"/v1/instances/{instance}?wait=30s")["result"], 1)
+        self.assertEqual(node.ctl("status").returncode, 0)
 
     def test_files(self) -> None:
         content = os.urandom(2_500_000)

@@ -24,7 +24,7 @@ FILES = "((GET|POST) /v1/files|GET /v1/files/{sha256}|GET /v1/limits|GET /openap
 OPEN_ROUTES = {
     "app": FILES
     + r"|\w+ /v1/(workflows(?!/{name}/links)|requests|instances(?!/{id}/(move|keep|unkeep))|instance-counts|bulk"
-    + r"|events)\b.*"
+    + r"|events|event-log)\b.*"
     + r"|\w+ /v1/(kv|watch|transactions|locks|finished)\b.*|(POST|DELETE) /v1/leases.*",
     "scoped-work": FILES + "|POST /v1/declarations|POST /v1/workers/(poll|chunks|links)|GET /v1/workers/journal",
 }

@@ -145,6 +145,16 @@ describe("the pages of the web UI", () => {
     await shows("tr", /Say.*[\d.]+ [KM]iB/);
   });
 
+  it("filters events, and emits one again", async () => {
+    await run("workflow", "emit", "order.paid", '"first"', "--key", "a");
+    await run("workflow", "emit", "order.paid", '"second"', "--key", "b");
+    await open("/events?name=order.paid&key=a&within=3600000");
+    await shows("tbody", /^(?!.*second).*first/s);
+    await button("Emit again").click();
+    await page.locator("dialog").getByRole("button", { name: "Emit again" }).click();
+    await shows("tbody", /first.*first/s);
+  });
+
   it("shows queues, phases and unconsumed signals, and builds a signal's form from its type", async () => {
     const first = await start("Review", "--queue", LONG_TEXT);
     await open("/start/Review");
@@ -420,6 +430,7 @@ describe("the pages of the web UI", () => {
       links: [`/workflows/${ids.undone}?tab=links`, "form"],
       charts: ["/charts?range=7d", ".chart"],
       queues: ["/queues", "td"],
+      events: ["/events", "td"],
       workers: ["/workers", "td"],
       jobs: ["/jobs?state=all", "td"],
       job: [`/jobs/${LONG_JOB}`, "td"],

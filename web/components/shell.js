@@ -33,6 +33,7 @@ const GROUPS = {
     { path: "workload", label: "Workload", icon: "queue", key: "a" },
     { path: "schedules", label: "Schedules", icon: "calendar", key: "s" },
     { path: "queues", label: "Queues", icon: "queue", key: "u" },
+    { path: "events", label: "Events", icon: "send", key: "f" },
     { path: "workers", label: "Workers", icon: "worker", key: "r" },
     { path: "definitions", label: "Definitions", icon: "code", key: "d" },
   ],

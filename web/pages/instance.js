@@ -10,6 +10,7 @@ import { stepLogs } from "../components/logs.js";
 import { cursorPager, table } from "../components/table.js";
 import * as ui from "../components/widgets.js";
 import { loadDefinition } from "./definitions.js";
+import { instanceEvents } from "./events.js";
 import { actions, control, explain, signalDialog } from "./instance_actions.js";
 import { attention, loadAttention } from "./instance_attention.js";
 import {
@@ -344,6 +345,7 @@ function content(view, instance, definition) {
     ["usage", "Usage", (child) => instanceUsage(child, id)],
     ["files", "Files", (child) => resultFiles(child, async () => (await loadInstance(id, false)).result)],
     ["requests", "Requests", (child) => requests(child, instance)],
+    ["events", "Events", (child) => instanceEvents(child, id)],
     ["streams", "Streams", (child) => streams(child, id)],
     ["links", "Links", (child) => links(child, id)],
   ];

@@ -1,8 +1,9 @@
 /* Finds the receivers of an event.
  *
  * The open waits are rows of pi_call. The table event_listener has each name and key for which an unfinished or failed
- * instance has waited. Its `wait_seq` is the position in the history of the latest such wait, or 0 after the instance has
- * missed an event. The table event_subscriber has the program that last declared each workflow with events, and
+ * instance has waited (see event_log.h). The functions for listeners here serve the log entries of state machine 12. For
+ * those, `wait_seq` is the position in the history of the latest such wait, or 0 after the instance has missed an event.
+ * The table event_subscriber has the program that last declared each workflow with events, and
  * program_run has the order of the runs of each program. */
 #ifndef CLUSTERD_CATALOG_EVENT_WAITS_H
 #define CLUSTERD_CATALOG_EVENT_WAITS_H

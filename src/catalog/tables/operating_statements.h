@@ -19,6 +19,7 @@
 	" WHERE name = ?1 AND key = ?2 AND prefix = ?3 AND wait_seq > 0 AND NOT EXISTS (SELECT 1 FROM pi_call_row" \
 	" INDEXED BY pi_call_event WHERE process = ?1 AND args = ?2 AND instance = l.instance AND " SQL_IS_EVENT_WAIT ")" \
 	" ORDER BY wait_seq DESC, instance DESC"
+#define COPYING_LISTENER "event_listener (instance, name, key, prefix, wait_seq)"
 #define LAST_RUN "(SELECT max(seq) FROM program_run WHERE program = ?1)"
 
 #define OPERATING_STATEMENTS(X) \
@@ -109,13 +110,13 @@
 	X(STATEMENT_EVENT_WAITS, "SELECT c.instance FROM (SELECT instance FROM pi_call_row INDEXED BY pi_call_event" \
 	  " WHERE process = ?1 AND args = ?2 AND " SQL_IS_EVENT_WAIT ") AS c CROSS JOIN pi_instance AS i ON i.id = c.instance" \
 	  " WHERE substr(i.process, 1, instr(i.process, '~')) = ?3 ORDER BY c.instance LIMIT ?4") \
-	X(STATEMENT_LISTENER_PUT, "INSERT OR REPLACE INTO event_listener VALUES (?1, ?2, ?3, ?4, ?5)") \
+	X(STATEMENT_LISTENER_PUT, "INSERT OR REPLACE INTO " COPYING_LISTENER " VALUES (?1, ?2, ?3, ?4, ?5)") \
 	X(STATEMENT_LISTENER_MISSED, "SELECT 1 FROM event_listener WHERE instance = ?1 AND name = ?2 AND key = ?3" \
 	  " AND wait_seq = 0") \
 	X(STATEMENT_LISTENERS_IDLE, IDLE_LISTENERS " LIMIT ?4") \
 	X(STATEMENT_LISTENERS_MISS, "UPDATE event_listener SET wait_seq = 0 WHERE name = ?1 AND key = ?2" \
 	  " AND instance IN (" IDLE_LISTENERS " LIMIT -1 OFFSET ?4)") \
-	X(STATEMENT_LISTENERS_RESTORE, "INSERT OR IGNORE INTO event_listener SELECT instance, process, args, ?3, ?4" \
+	X(STATEMENT_LISTENERS_RESTORE, "INSERT OR IGNORE INTO " COPYING_LISTENER " SELECT instance, process, args, ?3, ?4" \
 	  " FROM pi_call WHERE instance = ?1 AND ref >= ?2 AND kind = 'signal' AND args <> ?5 AND " SQL_IS_EVENT("process")) \
 	X(STATEMENT_LISTENERS_MOVE, "UPDATE event_listener SET instance = ?2 WHERE instance = ?1") \
 	X(STATEMENT_RANGE_LISTENERS, "DELETE FROM event_listener WHERE instance BETWEEN ?1 AND ?2") \

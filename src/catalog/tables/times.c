@@ -31,6 +31,7 @@
 static const char floor_sql[] =
 	"SELECT max(1, ifnull((SELECT max(finished_ms) FROM pi_instance WHERE finished_ms <= ?1), 0),"
 	" ifnull((SELECT max(time_ms) FROM pi_history WHERE " OF_RECENT " AND time_ms <= ?1), 0),"
+	" ifnull((SELECT max(time_ms) FROM event WHERE time_ms <= ?1), 0),"
 	" ifnull((SELECT max(finished_ms) FROM allocation WHERE finished_ms <= ?1), 0),"
 	" ifnull((SELECT max(ifnull(started_ms, placed_ms)) FROM allocation WHERE " RECENT
 	"  AND ifnull(started_ms, placed_ms) <= ?1), 0),"
@@ -60,6 +61,9 @@ static const char *const updates[] = {
 	"UPDATE pi_instance SET" EVENT(started_ms) "," EVENT(finished_ms)
 	" WHERE " RECENT " AND (started_ms > ?1 OR finished_ms > ?1)",
 	"UPDATE unpublished_event SET" EVENT(time_ms) "," EVENT(finished_ms) " WHERE finished_ms > ?1",
+	"UPDATE event SET" EVENT(time_ms) " WHERE time_ms > ?1",
+	"UPDATE event SET" EVENT(held_ms) " WHERE state = 'held' AND held_ms > ?1",
+	"UPDATE event_listener SET" EVENT(counts_from_ms) "," EVENT(restarted_from_ms) " WHERE counts_from_ms > ?1",
 	"UPDATE early_expiry SET" EVENT(time_ms) " WHERE time_ms > ?1",
 	"UPDATE pi_instance SET" EVENT(forked_ms) " WHERE forked_ms > ?1",
 	"UPDATE remembered_key SET" EVENT(finished_ms) " WHERE finished_ms > ?1",

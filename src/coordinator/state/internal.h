@@ -120,6 +120,7 @@ struct machine {
 	uint64_t first_new_unit; /* on an agent, which has no version: the first one since FEATURE_CONTAINERS, or 0 */
 	uint64_t next_allocation;
 	uint64_t history_seq;
+	uint64_t last_event; /* This is the id of the newest event, or 0. */
 	uint64_t version;
 	uint64_t compared_ms;
 	uint64_t finished_count; /* instances that have finished, and have not expired */

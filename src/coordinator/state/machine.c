@@ -1,11 +1,13 @@
 #include "coordinator/state/instances/control.h"
 
 #include "catalog/event_queries.h"
+#include "catalog/tables/event_log.h"
 #include "catalog/tables/held.h"
 #include "catalog/tables/retention.h"
 #include "coordinator/state/cluster/internal.h"
 #include "coordinator/state/cluster/namespaces.h"
 #include "coordinator/state/cluster/problems.h"
+#include "coordinator/state/functions/code_events.h"
 #include "coordinator/state/functions/code_hooks.h"
 #include "coordinator/state/instances/internal.h"
 #include "coordinator/state/jobs/internal.h"
@@ -222,6 +224,7 @@ static int load_numbers(struct machine *machine)
 	} numbers[] = {
 		{"applied_index", &machine->applied_index},       {"applied_term", &machine->applied_term},
 		{"last_stamp", &machine->last_stamp},             {"history_seq", &machine->history_seq},
+		{META_LAST_EVENT, &machine->last_event},
 		{"next_instance", &machine->next_instance},       {"next_session", &machine->next_session},
 		{"next_unit", &machine->next_unit},               {"kv_compacted", &machine->changes.compacted},
 		{"next_job", &machine->next_job},                 {"next_allocation", &machine->next_allocation},
@@ -416,6 +419,11 @@ struct registry *machine_registry(struct machine *machine)
 	return machine->registry;
 }
 
+uint64_t machine_last_event(const struct machine *machine)
+{
+	return machine->last_event;
+}
+
 uint64_t machine_history_seq(const struct machine *machine)
 {
 	return machine->history_seq;
@@ -562,6 +570,7 @@ int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const 
 	bool gains_unreadable = machine->version < FEATURE_UNREADABLE_FIELDS &&
 	                        command->machine_version >= FEATURE_UNREADABLE_FIELDS;
 	bool gains_bridge = machine->version < FEATURE_KAFKA_BRIDGE && command->machine_version >= FEATURE_KAFKA_BRIDGE;
+	bool gains_events = machine->version < FEATURE_EVENT_LOG && command->machine_version >= FEATURE_EVENT_LOG;
 	bool gains_holds = machine->version < FEATURE_HELD_FAILURES && command->machine_version >= FEATURE_HELD_FAILURES;
 	if (machine->version < FEATURE_NORMAL_TEXT && command->machine_version >= FEATURE_NORMAL_TEXT)
 		machine->last_old_job = machine->next_job - 1;
@@ -586,6 +595,8 @@ int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const 
 		noted = catalog_meta_set_number(machine->catalog, META_LAST_LENIENT_UNIT, machine->next_unit - 1);
 	if (noted == 0 && gains_bridge && machine->history_seq > 0)
 		noted = catalog_meta_set_number(machine->catalog, META_LAST_OLD_EVENT, machine->history_seq);
+	if (noted == 0 && gains_events)
+		noted = events_begin_log(machine);
 	if (noted == 0 && gains_holds && (noted = machine_write_calls(machine, 0)) == 0)
 		noted = catalog_hold_all_failed(machine->catalog, machine->now);
 	if (noted != 0)

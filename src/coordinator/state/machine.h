@@ -90,6 +90,7 @@ struct call {
 	enum instance_stop_kind stop;     /* its scope has stopped and awaits it; restored from the engine */
 	uint64_t queued_seq;              /* a wait of a scoped workflow: the signal that is queued for it. 0 between commands,
 	                                     except in a workflow function */
+	uint64_t event;                   /* The event that is offered to a wait, or 0. `queued_seq` is then its position. */
 	bool cleanup;                     /* a function has marked it so; not stored, and only the leader acts on it */
 	bool takes_any_type;              /* a wait of a function that certainly has no `accepts`; not stored */
 	bool dirty;
@@ -296,6 +297,7 @@ int machine_supply_file(struct machine *machine, struct slice hash, bool executa
                         struct error *error);
 /* The registry, which outlives the machine; nothing else than to destroy the machine may follow. */
 struct registry *machine_take_registry(struct machine *machine);
+uint64_t machine_last_event(const struct machine *machine);  /* Events are numbered from 1, without gaps. */
 uint64_t machine_history_seq(const struct machine *machine); /* the last one given */
 
 /* Who is in the group as of the applied index (INVARIANTS, 35): index 0, when the group began so; count 0: not known. */

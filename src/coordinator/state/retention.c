@@ -10,6 +10,7 @@
 #include "catalog/tables/step_results.h"
 #include "catalog/tables/unpublished.h"
 #include "coordinator/state/cluster/access.h"
+#include "coordinator/state/functions/code_events.h"
 #include "coordinator/state/idempotency.h"
 #include "coordinator/state/instances/control.h"
 #include "coordinator/state/instances/internal.h"
@@ -281,6 +282,8 @@ int machine_has_expired(struct machine *machine, msec now)
 		found = forked != 0;
 	if (found == 0)
 		found = audit_has_expired(machine, now);
+	if (found == 0)
+		found = events_are_due(machine, now);
 	return found != 0 ? found
 	                  : catalog_jobs_finished_before(machine->catalog, before,
 	                                                 machine->version >= FEATURE_JOB_RESULTS);
@@ -303,6 +306,8 @@ int apply_expire(struct machine *machine)
 		code = catalog_remembered_expire(machine->catalog, before);
 	if (code >= 0)
 		code = catalog_outdated_expire(machine->catalog);
+	if (code >= 0)
+		code = events_expire(machine);
 	if (code >= 0)
 		code = jobs_flush(machine);
 	if (code == 0 && machine->version >= FEATURE_EXPIRED_JOBS)

@@ -227,17 +227,6 @@ static void send_signal(struct exchange *exchange)
 		native_send(&exchange->native, value, reply_payload);
 }
 
-static void emit_event(struct exchange *exchange)
-{
-	const struct parameter_value *value = parameter_find(exchange, "value"), *key = parameter_find(exchange, "key");
-	Clusterd__Wire__Emit *body = native_bind(exchange);
-	if (key != NULL)
-		body->key = arena_string(&exchange->arena, key->text);
-	body->types = types_in_member(parameter_find(exchange, "types"));
-	body->args_types = types_in_member(parameter_find(exchange, "args_types"));
-	native_send(&exchange->native, value != NULL ? value->text : SLICE(""), reply_payload);
-}
-
 static void signalled(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
 {
 	(void)payload;
@@ -511,11 +500,6 @@ const struct route workflow_routes[] = {
 		QUERY("signal_key", AS_TEXT, "The key of the request's signal, as JSON", .field = "signal_key"), START_OPTIONS,
 		MEMBER("args", AS_JSON, "The arguments of a new instance"),
 		MEMBER("value", AS_JSON, "The value of the request"), TYPES_MEMBERS)},
-	{"POST", "/v1/events/{name}", "emitEvent", "Start the workflows that declare an event, and wake the waits for it",
-	 emit_event, .request = BODY(EMIT), .response = "{started:integer,woken:integer}",
-	 .parameters = PARAMETERS(PATH("name", AS_TEXT, "The name of the event", .field = "name"),
-		MEMBER("key", AS_JSON, "Only the waits with this key get the event"),
-		MEMBER("value", AS_JSON, "The value of the event"), TYPES_MEMBERS)},
 	{"GET", "/v1/instances", "listInstances", "List instances, newest first", list_instances,
 	 .request = BODY(QUERY), .tokens = FOR_CLIENTS, .response = LIST_OF(INSTANCE_SHAPE),
 	 .parameters = PARAMETERS(FILTER_PARAMETERS, BRIEF, PAGE(AS_NUMBER))},

@@ -17,6 +17,7 @@
 #include "node/api/parts.h"
 #include "node/cluster/people.h"
 #include "records/bytes.h"
+#include "records/name_patterns.h"
 #include "records/node_faults.h"
 #include "wire/crypto/envelope.h"
 #include "wire/crypto/login_token.h"
@@ -576,7 +577,8 @@ void request_create_token(const struct request *request)
 	} else if (body->identity.len != TOKEN_IDENTITY_SIZE || body->key.len != TOKEN_KEY_SIZE) {
 		request_refuse(request, ERR_INVALID, "a token needs an identity of %d bytes and a key of %d",
 		               TOKEN_IDENTITY_SIZE, TOKEN_KEY_SIZE);
-	} else {
+	} else if (!name_patterns_name_events(slice_of(body->workflows)) ||
+	           request_supported(request, FEATURE_EVENT_LOG, "a pattern with . / or -")) {
 		envelope_seal(node->secret, PURPOSE, slice_of(body->name), (uint64_t)node_time(node),
 		              to_slice(body->key), &envelope);
 		command.token->name = bytes_of(body->name);

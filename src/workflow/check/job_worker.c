@@ -110,6 +110,8 @@ void job_worker_workflows(struct setting_context *context, const struct syntax_s
 		buffer_format(&joined, "%s%.*s", i > 0 ? "," : "", SLICE_ARGS(patterns[i]));
 	if (count > 0 && !name_patterns_valid(buffer_slice(&joined)))
 		setting_refuse(context, &setting->key, setting->value, expected);
+	else if (name_patterns_name_events(buffer_slice(&joined)))
+		check_needs_version(context->checker, FEATURE_EVENT_LOG, setting->key.span, "a pattern with . / or -");
 	context->definition->job->worker.workflows = slice_of(
 		arena_string(&context->checker->unit->arena, slice_of(buffer_string(&joined))));
 	buffer_finish(&joined);

@@ -28,7 +28,7 @@ enum {
 	DETAILS, CAUSED_BY, CLEANUP, INSTANCE_KEY, WORKFLOW, REDELIVER, TRACEPARENT, REQUEST,
 	INTERRUPTIBLE, CONCURRENCY, RATE, LIMIT_BY, LABELS, DEADLINE, DRAWS, NAMES, JITTER, RETRY_AFTER,
 	VALUE_TYPE, KEPT, DROPPED, ACCEPTS, FAILURES, HANDLERS, UNREAD, CAUGHT, TYPES, ARGS_TYPES, OPTIONS,
-	BATCH_MAX, MISFIT, REJECTED, MEMBERS
+	BATCH_MAX, MISFIT, REJECTED, SINCE, MEMBERS
 };
 
 static const char *const member_names[MEMBERS + 1] = {
@@ -38,7 +38,7 @@ static const char *const member_names[MEMBERS + 1] = {
 	"instance_key", "workflow", "redeliver", "traceparent", "request",
 	"interruptible", "concurrency", "rate", "limit_by", "labels", "deadline_ms", "draws", "names",
 	"jitter", "retry_after_ms", "value_type", "kept", "dropped", "accepts", "failures", "handlers", "unread",
-	"caught", "types", "args_types", "options", "batch_max", "misfit", "rejected", NULL,
+	"caught", "types", "args_types", "options", "batch_max", "misfit", "rejected", "since_ms", NULL,
 };
 
 #define HAS(member) (UINT64_C(1) << (member))
@@ -182,6 +182,8 @@ static int check_shape(uint64_t version, enum code_op op, const struct slice *va
 		allowed |= HAS(ARGS_TYPES);
 	if ((allowed & (HAS(VALUE) | HAS(OUTPUT))) != 0 && op != CODE_PUBLISH && op != CODE_LABEL)
 		allowed |= HAS(TYPES);
+	if (op == CODE_SIGNAL && member_given(values[NAME]) && names_event(version, values[NAME]))
+		allowed |= HAS(SINCE);
 	if (op < CODE_CHANGED)
 		allowed |= HAS(DRAWS);
 	if (op == CODE_SEND && version < FEATURE_REQUESTS)
@@ -222,6 +224,7 @@ static int read_numbers(const struct slice *values, struct code_command *command
 		{TIMEOUT, 0, TIME_MAX, &command->ms},
 		{DELAY, 0, TIME_MAX, &command->ms},
 		{UNTIL, 0, TIME_MAX, &command->until_ms},
+		{SINCE, 0, TIME_MAX, &command->since_ms},
 		{DEADLINE, 1, TIME_MAX, &command->deadline},
 		{RETRIES, 0, RETRIES_MAX, &command->retries},
 		{CONCURRENCY, 1, CONCURRENCY_MAX, &command->concurrency},
@@ -233,6 +236,7 @@ static int read_numbers(const struct slice *values, struct code_command *command
 	for (size_t i = 0; i < sizeof rules / sizeof rules[0] && code == 0; i++)
 		code = member_integer(member_names[rules[i].member], values[rules[i].member], rules[i].low,
 		                      rules[i].high, rules[i].number, error);
+	command->has_since = member_given(values[SINCE]);
 	command->ref = (uint32_t)ref;
 	command->child = (uint32_t)child;
 	command->instance = (uint64_t)instance;
@@ -401,6 +405,8 @@ static int read_command(struct arena *arena, uint64_t version, struct slice json
 	                               .backoff_max_ms = -1,
 	                               .retry = true};
 	memcpy(names, member_names, sizeof names);
+	if (version < FEATURE_EVENT_LOG)
+		names[SINCE] = NULL;
 	if (version < FEATURE_SETTLED_ENDS)
 		names[ACCEPTS] = NULL;
 	if (version < FEATURE_UNHANDLED_SIGNALS)

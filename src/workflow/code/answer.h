@@ -75,6 +75,8 @@ struct code_command {
 	msec deadline;       /* of a child; 0: none */
 	msec ms;             /* of a sleep or a delay, or a signal's timeout; -1: none */
 	msec until_ms;       /* -1: none */
+	bool has_since;      /* A wait for an event has a beginning. */
+	msec since_ms;       /* That is this time, or the acceptance of the instance if it is later. */
 	uint32_t child;
 	int64_t batch_max; /* A wait for a batch takes at most this many signals. Other commands have 0. */
 	bool is_misfit;    /* This `unread` reports one signal of a batch that did not fit the wait's type. */

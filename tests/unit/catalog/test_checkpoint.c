@@ -332,13 +332,15 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO paused_process VALUES ('P', 1)",
 		"INSERT INTO instance_label VALUES (1, 'n', 'v')",
 		"INSERT INTO instance_deadline VALUES (1, 1, 1, 0)",
-		"INSERT INTO event_listener VALUES (1, 'e', 'null', '', 1)",
+		"INSERT INTO event_listener VALUES (1, 'e', 'null', '', 1, 1, 1, 0, 0, 1)",
+		"INSERT INTO event VALUES (1, 'e', 'null', 1, NULL, NULL, 'stored', NULL, 1, 1, 1, NULL, NULL, NULL, '1')",
+		"INSERT INTO event_receipt VALUES (1, 0, 1, 'started', 0)",
 		"INSERT INTO displaced_start VALUES (1, 1, 1, '{}', '')",
 		"INSERT INTO replaced_instance VALUES (1, 2)",
 		"INSERT INTO program_run VALUES ('dev', '@1', 1)",
 		"INSERT INTO event_subscriber VALUES ('P', 'dev', '@1', 0)",
 		"INSERT INTO instance_date VALUES (1, 1, 0)",
-		"INSERT INTO instance_fork VALUES (2, 1)",
+		"INSERT INTO instance_fork VALUES (2, 1, 1)",
 		"INSERT INTO workflow_activity VALUES (0, 'p', 1, 0, 0, 0, 0, 0, 0)",
 		"INSERT INTO problem_record VALUES ('k', 's', 'warning', 'c', 'r', 1, NULL, NULL, NULL, 0, NULL, NULL, "
 		"NULL)",
@@ -388,7 +390,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 	const char *tables = "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'guard_*'"
 	                     " AND name NOT IN ('call_queue', 'call_lane', 'call_entry', 'call_indexing',"
 	                     " 'call_share', 'task_request', 'pi_call_value')"; /* each server's own */
-	assert_int_equal(outside_number(fixture, tables), 101);
+	assert_int_equal(outside_number(fixture, tables), 103);
 }
 
 static void hash_does_not_depend_on_how_rows_came_there(void **state)

@@ -112,8 +112,9 @@ static void a_page_by_label_reads_only_its_own_rows(void **state)
 		{{.waiting = "signal:go"}, ""},
 	};
 	outside_run(*state, rows);
-	outside_run(*state, "INSERT INTO instance_label SELECT id, 'all', 'yes' FROM pi_instance"
-	                    " UNION ALL SELECT id, 'id', id FROM pi_instance; INSERT INTO instance_fork VALUES (9, 1)");
+	outside_run(*state,
+	            "INSERT INTO instance_label SELECT id, 'all', 'yes' FROM pi_instance"
+	            " UNION ALL SELECT id, 'id', id FROM pi_instance; INSERT INTO instance_fork VALUES (9, 1, NULL)");
 	sqlite3 *database = outside_open(*state, SQLITE_OPEN_READONLY);
 	for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
 		check_list(database, cases[i].filter, cases[i].ids);

@@ -113,7 +113,8 @@ static void displaced_arguments_keep_their_version_and_their_types(void **state)
 	passes(fixture, 100);
 	function_answers(fixture, REJECT);
 	assert_tells(fixture,
-	             "SELECT id, version, types FROM pi_instance JOIN value_types ON instance = id ORDER BY id",
+	             "SELECT id, version, types FROM pi_instance JOIN value_types ON instance = id"
+	             " WHERE process <> 'Alert' ORDER BY id",
 	             "1|1|[1],2|2|[2]");
 }
 

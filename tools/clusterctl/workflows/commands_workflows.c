@@ -473,8 +473,27 @@ static const struct command_line commands[] = {
 				{"--json-key", NULL, "JSON", "the same for a key that is not a text"},
 				{"--idempotency-key", NULL, "KEY",
                                  "emit the event only once, even if the command is repeated"},
+				{"--again", NULL, "ID", "take the key and the value from the event with this id"},
 			},
 		.run = run_emit,
+	},
+	{
+		.words = "workflow events",
+		.usage = "[EVENT]",
+		.summary = "list the emitted events, newest first, with the instances that they have started and woken",
+		.example = "clusterctl workflow events order.paid --key order-7 --since 2h",
+		.values_max = 1,
+		.flags =
+			{
+				{"--key", NULL, "TEXT", "only those with this key"},
+				{"--json-key", NULL, "JSON", "the same for a key that is not a text"},
+				{"--since", NULL, "TIME",
+                                 "only those emitted since TIME: 2h (ago) or 2026-03-01T14:30:00Z"},
+				{"--until", NULL, "TIME", "only those emitted before TIME"},
+				{"--instance", NULL, "ID", "only those that have started or reached this instance"},
+				{"--limit", NULL, "N", "maximum number of events to list (default 50)"},
+			},
+		.run = run_event_list,
 	},
 	{
 		.words = "workflow request",

@@ -49,6 +49,7 @@ int run_queue_reset(struct context *context, const struct arguments *arguments);
 int run_queue_list(struct context *context, const struct arguments *arguments);
 int run_signal(struct context *context, const struct arguments *arguments);
 int run_emit(struct context *context, const struct arguments *arguments);
+int run_event_list(struct context *context, const struct arguments *arguments);
 int run_request(struct context *context, const struct arguments *arguments);
 int run_worker_list(struct context *context, const struct arguments *arguments);
 int run_worker(struct context *context, const struct arguments *arguments);

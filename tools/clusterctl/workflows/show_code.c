@@ -1,9 +1,11 @@
-/* Reads and prints an instance's parent, children and published values. */
+/* Reads and prints an instance's parent, children, events and published values. */
 #include "show_code.h"
 #include "ask.h"
+#include "registration.h"
 
 #include "base/json_reader.h"
 #include "queries/instance_statements.h"
+#include "records/version.h"
 
 #include <inttypes.h>
 
@@ -30,6 +32,9 @@ int code_details_load(struct context *context, uint64_t id, struct code_details 
 		code = ask_json(context, SQL(SQL_WARNINGS, text), &ret_details->warnings);
 	if (code == 0 && for_people)
 		code = ask_json(context, SQL(SQL_REQUESTS_OWED, text), &ret_details->requests);
+	int has_log = code == 0 ? cluster_has_feature(context, FEATURE_EVENT_LOG) : 0;
+	if (has_log != 0)
+		code = has_log < 0 ? report(context) : ask_json(context, SQL(SQL_RECEIPTS, text), &ret_details->events);
 	const char *published = for_people ? SQL_PUBLISHED(SQL_SHORT_VALUE) : SQL_PUBLISHED(SQL_WHOLE_VALUE);
 	return code != 0 ? code : ask_json(context, SQL(published, text), &ret_details->published);
 }
@@ -47,6 +52,18 @@ void code_details_write(const struct code_details *details, struct timeline *tim
 		json_begin_object(json, NULL);
 		for (size_t i = 0; i < 4; i++)
 			json_write_raw(json, child_keys[i], json_at(row, i));
+		json_end_object(json);
+	}
+	json_end_array(json);
+	json_begin_array(json, "events");
+	JSON_EACH (row, details->events.size != 0 ? details->events : SLICE("[]")) {
+		const char *key = timeline_text(timeline, json_at(row, 2)); /* The role view sees no key. */
+		json_begin_object(json, NULL);
+		json_write_raw(json, "id", json_at(row, 0));
+		json_write_raw(json, "name", json_at(row, 1));
+		json_write_raw(json, "key", slice_of(key != NULL ? key : "null"));
+		json_write_raw(json, "role", json_at(row, 3));
+		json_write_raw(json, "ref", json_at(row, 4));
 		json_end_object(json);
 	}
 	json_end_array(json);
@@ -83,6 +100,7 @@ static void print_table(const char *const *columns, struct slice rows, bool all)
 void code_details_print(const struct code_details *details, bool all)
 {
 	print_table((const char *const[]){"ref", "child", "process", "state", NULL}, details->children, all);
+	print_table((const char *const[]){"event", "name", "key", "role", "ref", NULL}, details->events, all);
 	print_table((const char *const[]){"published", "value", NULL}, details->published, all);
 	print_table((const char *const[]){"request", "received without a reply", "sent", NULL}, details->requests, all);
 	print_table((const char *const[]){"ref", "warning", NULL}, details->warnings, all);

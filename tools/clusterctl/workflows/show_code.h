@@ -10,8 +10,9 @@ struct code_details {
 	uint64_t parent;        /* 0: none */
 	struct slice children;  /* rows of ref, id, process and state */
 	struct slice published; /* rows of name and value */
-	struct slice warnings;  /* rows of ref and message; the newest ones */
-	struct slice requests;  /* those that it has received and not replied to; only for a table */
+	struct slice events;   /* Each row has the id, name and key of an event, and the role and ref of its receipt. */
+	struct slice warnings; /* rows of ref and message; the newest ones */
+	struct slice requests; /* those that it has received and not replied to; only for a table */
 };
 
 /* Returns an exit code. */

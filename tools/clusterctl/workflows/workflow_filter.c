@@ -63,7 +63,7 @@ const char *given_filter(const struct arguments *arguments)
 	return NULL;
 }
 
-static bool read_time(const char *option, const char *text, msec *ret_time)
+bool read_time_bound(const char *option, const char *text, msec *ret_time)
 {
 	if (parse_time(text, wall_ms(), ret_time)) {
 		*ret_time = *ret_time > 0 ? *ret_time : 1; /* 0 would mean no bound at all. */
@@ -83,7 +83,7 @@ static int read_option(struct context *context, size_t index, const char *text, 
 		memcpy(member, &text, sizeof text);
 		return check_text(text, filters[index].option) ? 0 : EXIT_USAGE;
 	case TIME:
-		return read_time(filters[index].option, text, member) ? 0 : EXIT_USAGE;
+		return read_time_bound(filters[index].option, text, member) ? 0 : EXIT_USAGE;
 	case INSTANCE:
 		return find_instance(context, text, member);
 	default:

@@ -32,4 +32,7 @@ int ask_instance_list(struct context *context, const struct instance_filter *fil
 int run_action(struct context *context, const struct arguments *arguments, const char *name,
                const struct action_options *options);
 
+/* Reads the value of --since or --until. Returns false after printing an error. */
+bool read_time_bound(const char *option, const char *text, msec *ret_time);
+
 #endif

@@ -1,6 +1,7 @@
 /* See namespaces.h. */
 #include "coordinator/state/cluster/namespaces.h"
 
+#include "catalog/tables/event_log.h"
 #include "catalog/tables/namespaces.h"
 #include "coordinator/state/jobs/internal.h"
 #include "records/part.h"
@@ -58,7 +59,7 @@ int apply_delete_namespace(struct machine *machine, const Log__Entry *command, s
 		if (what.size != 0)
 			*ret_answer = answer_error(ERR_CONFLICT, "the namespace %.*s still has %s; delete them first",
 			                           SLICE_ARGS(name), buffer_string(&what));
-		else
+		else if ((code = catalog_events_delete_namespace(machine->catalog, name)) == 0)
 			code = catalog_namespace_delete(machine->catalog, name);
 	}
 	buffer_finish(&what);

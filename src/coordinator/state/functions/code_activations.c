@@ -10,6 +10,7 @@
 #include "base/json.h"
 #include "base/json_writer.h"
 #include "catalog/tables/code.h"
+#include "catalog/tables/event_log.h"
 #include "coordinator/state/instances/chunks.h"
 #include "coordinator/state/instances/labels.h"
 #include "coordinator/state/instances/requests.h"
@@ -492,6 +493,8 @@ static int restart(struct machine *machine, struct running *running, const struc
 		code = requests_forget(machine, running);
 	if (code == 0)
 		code = chunks_end_journal(machine, running->id, state->is.first_ref);
+	if (code == 0 && machine->version >= FEATURE_EVENT_LOG && !running->has_no_signals)
+		code = catalog_cursors_restart(machine->catalog, running->id);
 	struct call *call = operation_create(machine, running, (uint32_t)state->is.next_ref++, CODE_RESTART,
 	                                     command->name);
 	call->args = text_create(command->value);

@@ -12,6 +12,7 @@
  *   code_first.c        the first activation, and the verdict on the arguments
  *   code_operations.c   runs, calls, sleeps and signal waits
  *   code_messages.c     the order of signals, timers and the cancellation
+ *   code_events.c       waits for events
  *   code_batches.c      waits that take several signals
  *   code_waits.c        signals of the wrong type, and those that a wait gives back
  *   code_children.c     operations on other instances
@@ -178,6 +179,9 @@ uint64_t messages_seen(const struct code_state *state);
 /* Whether the function has yet to answer a signal that arrived before the pending cancellation. */
 bool messages_precede_cancel(struct code_state *state);
 int message_look_up(struct machine *machine, struct call *wait); /* in the queue, for an open wait */
+/* Offers a new event to the instance's open waits for it, and adds their number to `woken`. */
+int message_event_arrived(struct machine *machine, struct running *running, struct slice name, struct slice key,
+                          uint32_t *woken);
 int message_timer_fired(struct machine *machine, struct call *call);
 int messages_load(struct machine *machine, struct code_state *state);
 

@@ -192,7 +192,7 @@ int journal_describe_signal(struct machine *machine, const struct call *wait, ui
                             struct buffer *out_types)
 {
 	/* The signal was sent before the instance moved, so the new build must not drop it for its type. */
-	if (seq < wait->owner->code->is.moved_seq)
+	if ((wait->event != 0 ? wait->queued_seq : seq) < wait->owner->code->is.moved_seq)
 		json_write_bool(outcome, "strict", true);
 	int code = types_read(machine, wait->owner, VALUE_SIGNAL, seq, out_types);
 	if (code == 0 && out_types->size != 0)

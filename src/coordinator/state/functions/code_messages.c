@@ -7,7 +7,8 @@
  * nothing.
  *
  * A wait has the position of its next signal in `queued_seq`. That is not stored: `started_ms` marks the waits for which
- * loading must look it up. A timer that has fired keeps its position in `attempt`.
+ * loading must look it up. A timer that has fired keeps its position in `attempt`. An event from the log has the last
+ * position before its emission, and follows the signal and the older events with that position.
  *
  * A replay does not compare the names of a wait for several, so newer code may have more than the open wait. A signal that
  * nothing matches therefore ends such a wait without a name, and the function waits again with the names that it has now. */
@@ -15,6 +16,8 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "catalog/tables/event_log.h"
+#include "coordinator/state/functions/code_events.h"
 #include "coordinator/state/instances/signals.h"
 
 #include <stdlib.h>
@@ -39,6 +42,8 @@ static bool has_fired(const struct call *call)
 
 static int peek(struct machine *machine, struct call *wait)
 {
+	if (wait->event != 0)
+		return 0;
 	return wait->batch_max != 0 ? batch_peek(machine, wait) : signal_peek(machine, wait);
 }
 
@@ -53,7 +58,9 @@ static int advance_waits(struct machine *machine, struct running *running, uint6
 	for (struct call *call = running->calls; call != NULL && code == 0; call = call->next) {
 		if (!is_open_wait(call) || call->queued_seq == 0)
 			continue;
-		if (taken == 0 || call->batch_max != 0) {
+		if (wait_reads_log(machine, call)) {
+			code = call->queued_seq == taken ? message_look_up(machine, call) : 0;
+		} else if (taken == 0 || call->batch_max != 0) {
 			code = peek(machine, call);
 		} else if (call->queued_seq == taken) {
 			if (first == NULL || wait_has_several_names(first) || wait_has_several_names(call))
@@ -99,7 +106,20 @@ static int give_signal(struct machine *machine, struct call *wait, struct slice 
 	                        : code_call_returned(machine, wait, take_value, SLICE(""));
 	if (is_ordered(machine))
 		wait->owner->code->is.last_message = wait->owner->code->is.latest;
-	return code != 0 ? code : recorded;
+	code = code != 0 ? code : recorded;
+	return code != 0 ? code : event_wait_withdraw(machine, wait);
+}
+
+static int give_event(struct machine *machine, struct call *wait)
+{
+	struct text *value;
+	int code = event_wait_take(machine, wait, &value);
+	if (value != NULL)
+		return give_signal(machine, wait, wait->name, machine->history_seq, value);
+	wait->event = wait->queued_seq = wait->attempt = 0;
+	if (code == 0 && wait->due_ms != 0)
+		code = catalog_timer_delete(machine->catalog, wait->due_ms, wait->owner->id, wait->ref);
+	return code != 0 ? code : event_wait_fail(machine, wait);
 }
 
 static int give_queued_signal(struct machine *machine, struct call *wait)
@@ -131,10 +151,17 @@ static int give_timer(struct machine *machine, struct call *call)
 	call->attempt = 0;
 	if (call->kind == INSTANCE_CALL_SLEEP)
 		return code_call_returned(machine, call, text_create(SLICE("null")), SLICE(""));
-	return code_call_failed(machine, call, "timeout", SLICE("no signal came in time"), SLICE(""));
+	int code = event_wait_withdraw(machine, call);
+	return code != 0 ? code
+	                 : code_call_failed(machine, call, "timeout", SLICE("no signal came in time"), SLICE(""));
 }
 
 /* --- choosing the next message --- */
+
+static bool is_served_before(const struct call *one, const struct call *other)
+{
+	return one->queued_seq != other->queued_seq ? one->queued_seq < other->queued_seq : one->event < other->event;
+}
 
 /* Returns the wait with the oldest signal that came before its timeout, or NULL. */
 static struct call *oldest_wait(struct code_state *state)
@@ -146,7 +173,7 @@ static struct call *oldest_wait(struct code_state *state)
 		bool queued = is_open_wait(call) && call->queued_seq != 0;
 		state->may_hold_messages |= queued || has_fired(call);
 		if (queued && (!has_fired(call) || call->queued_seq <= call->attempt) &&
-		    (oldest == NULL || call->queued_seq < oldest->queued_seq))
+		    (oldest == NULL || is_served_before(call, oldest)))
 			oldest = call;
 	}
 	return oldest;
@@ -187,6 +214,24 @@ static int give_timers_before(struct machine *machine, struct code_state *state,
 	return code;
 }
 
+/* Finds the position before which timers precede the wait's message. An event has no row in the history, so it shares its
+ * position with a timer that has fired just before or after it, and their times decide. */
+static int position_among_timers(struct machine *machine, const struct call *wait, uint64_t *ret_position)
+{
+	*ret_position = wait->queued_seq;
+	for (const struct call *call = wait->event != 0 ? wait->owner->calls : NULL; call != NULL; call = call->next) {
+		uint64_t first_later = 0;
+		if (call == wait || !has_fired(call) || call->attempt != wait->queued_seq)
+			continue;
+		int code = catalog_event_at_time(machine->catalog, call->due_ms, &first_later);
+		if (code != 0 || (first_later != 0 && first_later <= wait->event)) {
+			++*ret_position;
+			return code;
+		}
+	}
+	return 0;
+}
+
 int messages_deliver(struct machine *machine, struct code_state *state, uint64_t seen)
 {
 	if (!is_ordered(machine) || !state->may_hold_messages || state->is.last_message > state->is.answered)
@@ -195,12 +240,16 @@ int messages_deliver(struct machine *machine, struct code_state *state, uint64_t
 	uint64_t signal = wait != NULL ? wait->queued_seq : NO_POSITION;
 	bool cancelling = state->is.cancel == CANCEL_PENDING;
 	uint64_t cancel = cancelling ? state->is.cancel_seq : NO_POSITION;
-	uint64_t latest = state->is.latest;
-	int code = give_timers_before(machine, state, signal < cancel ? signal : cancel);
+	uint64_t latest = state->is.latest, timers_end = NO_POSITION;
+	int code = wait != NULL ? position_among_timers(machine, wait, &timers_end) : 0;
+	if (code == 0)
+		code = give_timers_before(machine, state, timers_end < cancel ? timers_end : cancel);
 	if (code != 0 || signal >= cancel || state->is.latest != latest || (signal > seen && !cancelling))
 		return code;
 	if (wait->batch_max != 0)
 		return give_batch(machine, wait, signal);
+	if (wait->event != 0)
+		return give_event(machine, wait);
 	code = give_queued_signal(machine, wait);
 	return code != 0 ? code : advance_waits(machine, state->owner, signal);
 }
@@ -221,6 +270,8 @@ bool messages_precede_cancel(struct code_state *state)
 int message_look_up(struct machine *machine, struct call *wait)
 {
 	int code = peek(machine, wait);
+	if (code == 0 && wait->queued_seq == 0 && wait_reads_log(machine, wait) && !has_fired(wait))
+		code = event_wait_search(machine, wait);
 	if (code != 0 || wait->queued_seq == 0)
 		return code;
 	if (!is_ordered(machine))
@@ -236,7 +287,9 @@ int messages_load(struct machine *machine, struct code_state *state)
 	int code = 0;
 	state->may_hold_messages = true;
 	for (struct call *call = state->owner->calls; call != NULL && code == 0; call = call->next) {
-		if (is_open_wait(call) && call->started_ms != 0)
+		if (!is_open_wait(call) || call->started_ms == 0)
+			continue;
+		if (!wait_reads_log(machine, call) || (code = event_wait_load(machine, call)) == 0)
 			code = peek(machine, call);
 	}
 	return code;
@@ -264,6 +317,24 @@ int code_signal_arrived(struct machine *machine, struct call *wait, struct slice
 	if (code == 0 && wait->batch_max != 0)
 		code = messages_deliver(machine, state, NO_POSITION);
 	return code != 0 ? code : code_continue(machine, state->owner);
+}
+
+int message_event_arrived(struct machine *machine, struct running *running, struct slice name, struct slice key,
+                          uint32_t *woken)
+{
+	struct code_state *state = running->code;
+	int code = 0;
+	for (struct call *call = running->calls; call != NULL && code == 0; call = call->next) {
+		if (!is_open_wait(call) || call->queued_seq != 0 || !wait_reads_log(machine, call) ||
+		    !wait_matches(machine, call, name, key))
+			continue;
+		code = message_look_up(machine, call);
+		*woken += call->event != 0;
+	}
+	if (code != 0 || state->is.latest != state->is.answered || state->is.cancel == CANCEL_PENDING)
+		return code;
+	code = messages_deliver(machine, state, NO_POSITION);
+	return code != 0 ? code : code_continue(machine, running);
 }
 
 int code_signal_unmatched(struct machine *machine, struct running *running)

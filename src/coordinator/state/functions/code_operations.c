@@ -3,6 +3,7 @@
  * can catch. */
 #include "coordinator/state/functions/code_internal.h"
 
+#include "coordinator/state/functions/code_events.h"
 #include "coordinator/state/instances/reuse.h"
 #include "coordinator/state/instances/unhandled.h"
 #include "coordinator/state/jobs/internal.h"
@@ -258,8 +259,11 @@ static int begin_wait(struct machine *machine, struct call *call, const struct c
 	struct buffer own = BUFFER_EMPTY; /* The catalog finds the waits for an event by the text of their keys. */
 	keep_args(machine, call, event.data != NULL ? signal_key(machine, command->key, &own) : command->key);
 	buffer_finish(&own);
-	int code = message_look_up(machine, call);
-	if (code == 0 && event.data != NULL)
+	bool has_log = machine->version >= FEATURE_EVENT_LOG;
+	int code = event.data != NULL && has_log ? event_wait_open(machine, call, command) : 0;
+	if (code == 0 && call->state == CALL_RUNNING)
+		code = message_look_up(machine, call);
+	if (code == 0 && event.data != NULL && !has_log)
 		code = listener_wait(machine, call);
 	if (code != 0 || call->state != CALL_RUNNING || command->ms < 0)
 		return code;
@@ -318,6 +322,8 @@ int operation_open(struct machine *machine, struct running *running, const struc
 		json_write_raw(&detail, "accepts", command->accepts);
 	if (command->batch_max != 0)
 		json_write_int(&detail, "batch_max", command->batch_max);
+	if (command->has_since)
+		json_write_int(&detail, "since_ms", command->since_ms);
 	if (command->draws != 0)
 		json_write_int(&detail, "draws", command->draws);
 	json_end_object(&detail);

@@ -130,7 +130,7 @@ int emit_begin(struct machine *machine, struct call *call, const struct code_com
 	                  .types = to_bytes(command->types), .args_types = to_bytes(command->args_types)),
 		.started_by = to_bytes(started_by_slice(call->owner->started_by)),
 		.traceparent = to_bytes(operation_traceparent(machine, call, command)));
-	int code = apply_emit(machine, &emit, &answer, error);
+	int code = event_emit(machine, &emit, call->owner->id, &answer, error);
 	if (code == 0)
 		code = code_catalog_error(
 			machine,

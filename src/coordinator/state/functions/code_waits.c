@@ -4,6 +4,7 @@
 
 #include "base/json_reader.h"
 #include "catalog/tables/code.h"
+#include "coordinator/state/functions/code_events.h"
 #include "coordinator/state/instances/requests.h"
 #include "coordinator/state/instances/signals.h"
 #include "coordinator/state/instances/unhandled.h"
@@ -66,9 +67,13 @@ static int requeue_batch(struct machine *machine, struct running *running, const
 	return code;
 }
 
-static int requeue(struct machine *machine, struct running *running, const struct catalog_call *row, struct slice name)
+static int requeue(struct machine *machine, struct running *running, const struct catalog_call *row, struct slice name,
+                   bool is_unread)
 {
 	struct buffer own = BUFFER_EMPTY;
+	int is_in_log = event_give_back(machine, running, row, is_unread);
+	if (is_in_log != 0)
+		return is_in_log < 0 ? is_in_log : 0;
 	struct slice key = row->process.size != 0 ? signal_key(machine, row->args, &own) : SLICE("null");
 	int code = row->batch_max != 0
 	                   ? requeue_batch(machine, running, row, key)
@@ -113,7 +118,7 @@ int wait_give_back(struct machine *machine, struct running *running, const struc
 	wait->batch_max = row->batch_max;
 	append_name(row, &name);
 	int code = call_cancel(machine, wait);
-	if (code == 0 && (code = requeue(machine, running, row, buffer_slice(&name))) == 0 &&
+	if (code == 0 && (code = requeue(machine, running, row, buffer_slice(&name), false)) == 0 &&
 	    (code = operation_record_cancelled(machine, wait)) == 0)
 		code = offer_to_waits(machine, running, buffer_slice(&name));
 	buffer_finish(&name);
@@ -138,6 +143,8 @@ static int return_unread(struct machine *machine, struct running *running, const
 	int code = catalog_first_seq(machine->catalog, running->id, &first_seq);
 	if (code == 0)
 		code = catalog_signal_returned_by(machine->catalog, running->id, row->attempt, &returned_by);
+	if (code == 0)
+		code = event_find_unread(machine, running->id, row, &returned_by);
 	if (code != 0 || row->attempt < first_seq || returned_by == row->ref)
 		return code;
 	if (returned_by != 0)
@@ -146,7 +153,7 @@ static int return_unread(struct machine *machine, struct running *running, const
 	code = history_format(machine, running->id, "signal_returned", row->ref, "{\"signal\":%" PRIu64 "}",
 	                      row->attempt);
 	if (code == 0)
-		code = requeue(machine, running, row, name);
+		code = requeue(machine, running, row, name, true);
 	return code != 0 ? code : offer_to_waits(machine, running, name);
 }
 

@@ -1,13 +1,12 @@
-/* An event becomes a start for each workflow that declares it, and a signal for each open wait with its name and key. One
- * command does all of that, and it finds and checks every receiver before it changes anything. The listeners without
- * an open wait (listeners.h) get a signal too, as far as the limits of an event leave room for them. */
+/* An event becomes a start for each workflow that declares it, and a row of the log, from which waits get it
+ * (functions/code_events.c). One command does all of that and wakes the open waits. It finds and checks every receiver
+ * before it changes anything. */
 #include "coordinator/state/instances/emitting.h"
 
 #include "base/json_reader.h"
 #include "base/json_writer.h"
 #include "base/memory.h"
-#include "catalog/tables/event_waits.h"
-#include "catalog/tables/replay.h"
+#include "catalog/tables/event_log.h"
 #include "coordinator/state/functions/code_internal.h"
 #include "coordinator/state/instances/declared_queues.h"
 #include "coordinator/state/instances/flow_control.h"
@@ -32,7 +31,8 @@ struct emission {
 	size_t subscriber_count, subscriber_capacity;
 	uint64_t *waits; /* This has the instance of each wait. */
 	size_t wait_count;
-	uint64_t *listeners;
+	uint64_t id;     /* This is 0 if the cluster has no log of events yet. */
+	uint64_t sender; /* This is the instance that emits the event, or 0. */
 	uint32_t started, woken;
 	int code; /* This keeps the catalog's error while the subscribers are being listed. */
 };
@@ -72,7 +72,6 @@ static int find_receivers(struct emission *event)
 	buffer_format(&event->labels, "{\"" EVENT_LABEL "\":\"%.*s\"}", SLICE_ARGS(event->name));
 	registry_each_newest(event->machine->registry, note_subscriber, event);
 	event->waits = mem_array(EVENT_RECEIVERS_MAX + 1, sizeof *event->waits);
-	event->listeners = mem_array(EVENT_RECEIVERS_MAX + 1, sizeof *event->listeners);
 	int count = event->code != 0 ? event->code : machine_flush_calls(event->machine);
 	if (count == 0)
 		count = catalog_event_waits(event->machine->catalog, address_of(event), EVENT_RECEIVERS_MAX + 1,
@@ -114,7 +113,6 @@ static int start(struct emission *event, const struct definition *workflow)
 {
 	struct machine *machine = event->machine;
 	struct error why;
-	bool started = true;
 	bool fits = start_rules_select_args(machine->version, workflow, buffer_slice(&event->offered), &event->args,
 	                                    &why) == 0;
 	struct instance_origin origin = {
@@ -127,9 +125,15 @@ static int start(struct emission *event, const struct definition *workflow)
 	};
 	fits = fits && value_check_size(machine, "the arguments", origin.args, &why) == 0 &&
 	       flow_check(machine, &origin, &why) == 0;
-	int code = fits ? flow_start(machine, &origin, &started) : start_failed(machine, &origin, &why);
-	event->started += started;
-	return code;
+	struct event_receipt receipt = {machine->next_instance, .role = EVENT_STARTED, .event = event->id};
+	struct stand_in stand_in = {};
+	int code = fits ? flow_start(machine, &origin, &stand_in) : start_failed(machine, &origin, &why);
+	event->started += stand_in.id == 0;
+	if (stand_in.id != 0) {
+		receipt.instance = stand_in.id;
+		receipt.role = stand_in.skipped ? EVENT_SKIPPED : EVENT_MERGED;
+	}
+	return code != 0 || event->id == 0 ? code : catalog_receipt_put(machine->catalog, receipt);
 }
 
 static int check_receivers(struct emission *event, struct error *why)
@@ -150,72 +154,43 @@ static int check_receivers(struct emission *event, struct error *why)
 	return 0;
 }
 
-/* Counts the waits of an instance that still need a value. One whose timeout has fired needs none, and each earlier event
- * that is queued behind the function's other messages will serve one. Returns that number or an ERR_. */
-static int count_unserved(const struct emission *event, const struct running *running)
+static int log_and_wake(struct emission *event, struct error *error)
 {
-	struct slice signal = buffer_slice(&event->signal);
-	int open = 0, queued = 0, more = 0;
-	for (const struct call *call = running->calls; call != NULL; call = call->next) {
-		if (call->kind == INSTANCE_CALL_SIGNAL && call->state == CALL_RUNNING && call->attempt == 0 &&
-		    wait_matches(event->machine, call, signal, event->key)) {
-			open++;
-			more |= call->queued_seq != 0;
-		}
-	}
-	while (more == 1 && queued < open &&
-	       (more = catalog_signals_exceed(event->machine->catalog, running->id, signal, event->key,
-	                                      (uint32_t)queued, INT64_MAX)) == 1)
-		queued++;
-	return more < 0 ? more : open - queued;
-}
-
-/* Each open wait of the instance gets the event. If none needs it, the instance keeps one copy. */
-static int wake(struct emission *event, uint64_t id, struct error *error)
-{
+	struct machine *machine = event->machine;
 	const Log__Emit *body = event->command->emit;
-	Log__Entry signal = LOG_ENTRY(BODY_SIGNAL(.instance = id, .name = to_bytes(buffer_slice(&event->signal)),
-	                                          .key = to_bytes(event->key), .value = body->value,
-	                                          .types = body->types),
-	                              .traceparent = event->command->traceparent);
-	struct running *running;
-	int code = machine_load(event->machine, id, &running, error);
-	if (code == 0 && running == NULL) {
-		code = listener_keep_for_retry(event->machine, id, address_of(event), to_slice(body->value),
-		                               to_slice(body->types));
-		return code_catalog_error(event->machine, code, error);
+	const struct catalog_event row = {
+		.id = event->id = ++machine->last_event,
+		.name = to_slice(body->name),
+		.key = event->key,
+		.value = to_slice(body->value),
+		.types = to_slice(body->types),
+		.args_types = to_slice(body->args_types),
+		.traceparent = to_slice(event->command->traceparent),
+		.sender = to_slice(event->command->started_by),
+		.sender_instance = event->sender,
+		.time_ms = machine->now,
+		.position = machine->history_seq,
+		.next_instance = machine->next_instance,
+	};
+	int code = code_catalog_error(machine, catalog_event_insert(machine->catalog, &row), error);
+	for (size_t i = 0; i < event->wait_count && code == 0; i++) {
+		struct running *running = nullptr;
+		if (i == 0 || event->waits[i] != event->waits[i - 1])
+			code = machine_load(machine, event->waits[i], &running, error);
+		if (code != 0 || running == nullptr || running->code == nullptr)
+			continue;
+		code = message_event_arrived(machine, running, buffer_slice(&event->signal), event->key, &event->woken);
+		code = code_catalog_error(machine, code, error);
 	}
-	if (code != 0 || !runs_code(running))
-		return code;
-	int count = count_unserved(event, running);
-	bool keeps = count == 0;
-	if (keeps) {
-		count = listener_has_room(event->machine, id, address_of(event), body->value.len);
-		signal.traceparent.len = 0; /* A trace context would count against the instance's open requests. */
-	}
-	for (int i = 0; i < count && code == 0; i++) {
-		struct answer answer = {0};
-		code = apply_signal(event->machine, &signal, FROM_CLIENT, &answer, error);
-		event->woken += answer.code == 0 && !keeps;
-		text_release(answer.text);
-	}
-	return count < 0 ? code_catalog_error(event->machine, count, error) : code;
+	return code;
 }
 
 static int deliver(struct emission *event, struct error *error)
 {
-	const Log__Emit *body = event->command->emit;
-	size_t room = EVENT_BYTES_MAX / (body->value.len + body->types.len);
-	room = (room < EVENT_RECEIVERS_MAX ? room : EVENT_RECEIVERS_MAX) - event->subscriber_count - event->wait_count;
-	int count = catalog_listeners_choose(event->machine->catalog, address_of(event), (uint32_t)room,
-	                                     event->listeners);
-	int code = code_catalog_error(event->machine, count < 0 ? count : 0, error);
-	for (int i = 0; i < count && code == 0; i++)
-		code = wake(event, event->listeners[i], error);
-	for (size_t i = 0; i < event->wait_count && code == 0; i++) {
-		if (i == 0 || event->waits[i] != event->waits[i - 1])
-			code = wake(event, event->waits[i], error);
-	}
+	const struct copied_event copied = {event->machine, event->command,    address_of(event),
+	                                    event->waits,   event->wait_count, event->subscriber_count};
+	int code = event->machine->version >= FEATURE_EVENT_LOG ? log_and_wake(event, error)
+	                                                        : listeners_deliver(&copied, &event->woken, error);
 	for (size_t i = 0; i < event->subscriber_count && code == 0; i++)
 		code = code_catalog_error(event->machine, start(event, event->subscribers[i].workflow), error);
 	return code;
@@ -234,11 +209,15 @@ static int check_event(const struct machine *machine, const Log__Emit *body, str
 	return value_check_size(machine, "the value", to_slice(body->value), why);
 }
 
-int apply_emit(struct machine *machine, const Log__Entry *command, struct answer *ret_answer, struct error *error)
+int event_emit(struct machine *machine, const Log__Entry *command, uint64_t sender, struct answer *ret_answer,
+               struct error *error)
 {
 	struct slice name = to_slice(command->emit->name);
-	struct emission event = {
-		.machine = machine, .command = command, .prefix = name_prefix(name), .name = name_short(name)};
+	struct emission event = {.machine = machine,
+	                         .command = command,
+	                         .prefix = name_prefix(name),
+	                         .name = name_short(name),
+	                         .sender = sender};
 	struct buffer key = BUFFER_EMPTY;
 	struct error why = {0};
 	int code = 0;
@@ -258,6 +237,29 @@ int apply_emit(struct machine *machine, const Log__Entry *command, struct answer
 		buffer_finish(buffers[i]);
 	mem_free(event.subscribers);
 	mem_free(event.waits);
-	mem_free(event.listeners);
+	return code;
+}
+
+/* The leader does not put the stored value into a new command, because that would seal its links a second time. */
+int apply_emit(struct machine *machine, const Log__Entry *command, struct answer *ret_answer, struct error *error)
+{
+	struct arena arena = {};
+	struct catalog_event row;
+	const Log__Emit *body = command->emit;
+	if (body->again == 0)
+		return event_emit(machine, command, 0, ret_answer, error);
+	int code = code_catalog_error(machine, catalog_event_read(machine->catalog, body->again, &arena, &row), error);
+	if (code == 0 && (row.id == 0 || !slice_equal(row.name, to_slice(body->name)))) {
+		*ret_answer = answer_error(ERR_NOT_FOUND, "there is no event %llu named %.*s, or it has expired",
+		                           (unsigned long long)body->again,
+		                           SLICE_ARGS(name_short(to_slice(body->name))));
+	} else if (code == 0) {
+		const Log__Entry copy = LOG_ENTRY(
+			BODY_EMIT(.name = body->name, .key = to_bytes(row.key), .value = to_bytes(row.value),
+		                  .types = to_bytes(row.types), .args_types = to_bytes(row.args_types)),
+			.started_by = command->started_by, .traceparent = command->traceparent);
+		code = event_emit(machine, &copy, 0, ret_answer, error);
+	}
+	arena_finish(&arena);
 	return code;
 }

@@ -2,6 +2,7 @@
 
 #include "coordinator/state/cluster/problems.h"
 #include "coordinator/state/cluster/stored_files.h"
+#include "coordinator/state/functions/code_events.h"
 #include "coordinator/state/functions/code_hooks.h"
 #include "coordinator/state/instances/internal.h"
 #include "coordinator/state/instances/process_facts.h"
@@ -139,7 +140,7 @@ int call_cancel(struct machine *machine, struct call *call)
 	call->state = CALL_CANCELLED;
 	call->returned_ms = machine->now;
 	call_dirty(machine, call);
-	return code;
+	return code != 0 ? code : event_wait_withdraw(machine, call);
 }
 
 static int cancel_calls(struct machine *machine, struct running *running, bool also_running)

@@ -73,10 +73,30 @@ static const struct definition *resolve(struct machine *machine, struct slice na
 	return found;
 }
 
+/* Appends the types of the handler's arguments, of which only `args` has any. The types of the failed instance are the name
+ * of an encoding, or a list of nodes whose last one is the root (docs/reference/value-types.md). */
+static int describe_types(struct machine *machine, uint64_t failed, struct slice args, struct buffer *out)
+{
+	struct buffer stored = BUFFER_EMPTY;
+	struct slice given;
+	if (machine->version < FEATURE_FAILED_TYPES || !json_member(args, SLICE("args"), &given) ||
+	    json_kind(given) == JSON_NULL)
+		return 0;
+	int code = catalog_types_read(machine->catalog, (struct value_place){failed, VALUE_ARGS, 0}, &stored);
+	struct slice types = stored.size != 0 ? json_trim(buffer_slice(&stored)) : SLICE("null");
+	if (json_kind(types) == JSON_STRING)
+		buffer_format(out, "[{\"is\":\"dict\",\"members\":{\"args\":%.*s}}]", SLICE_ARGS(types));
+	else if (json_kind(types) == JSON_ARRAY && json_count(types) != 0)
+		buffer_format(out, "%.*s,{\"is\":\"dict\",\"members\":{\"args\":%zu}}]", (int)types.size - 1,
+		              types.data, (size_t)json_count(types) - 1);
+	buffer_finish(&stored);
+	return code;
+}
+
 static int start_for(struct machine *machine, const struct catalog_instance *row)
 {
 	struct arena arena = {0};
-	struct buffer args = BUFFER_EMPTY, labels = BUFFER_EMPTY;
+	struct buffer args = BUFFER_EMPTY, labels = BUFFER_EMPTY, types = BUFFER_EMPTY;
 	struct slice name = handler_of(registry_find(machine->registry, row->process, row->version));
 	buffer_format(&labels, "{\"" FAILURE_LABEL "\":\"%" PRIu64 "\"}", row->id);
 	/* The row is valid only until the next one is read. */
@@ -87,11 +107,14 @@ static int start_for(struct machine *machine, const struct catalog_instance *row
 		.labels = buffer_slice(&labels),
 	};
 	origin.args = buffer_slice(&args);
-	bool started;
 	int code = origin.workflow != NULL
-	                   ? flow_start(machine, &origin, &started)
+	                   ? describe_types(machine, row->id, origin.args, &types)
 	                   : history(machine, row->id, "child_warning", 0,
 	                             SLICE("{\"message\":\"no version of the failure handler accepts this failure\"}"));
+	origin.args_types = buffer_slice(&types);
+	if (code == 0 && origin.workflow != NULL)
+		code = flow_start(machine, &origin, &(struct stand_in){});
+	buffer_finish(&types);
 	buffer_finish(&args);
 	buffer_finish(&labels);
 	arena_finish(&arena);

@@ -307,10 +307,9 @@ int flow_admit(struct machine *machine, struct instance_origin *origin, struct s
 	return 0;
 }
 
-int flow_start(struct machine *machine, struct instance_origin *origin, bool *ret_started)
+int flow_start(struct machine *machine, struct instance_origin *origin, struct stand_in *ret_stand_in)
 {
-	struct stand_in stand_in;
-	int code = flow_admit(machine, origin, &stand_in);
-	*ret_started = stand_in.id == 0;
-	return code != 0 || stand_in.id != 0 ? code : machine_start_instance(machine, origin, &stand_in.id);
+	uint64_t id;
+	int code = flow_admit(machine, origin, ret_stand_in);
+	return code != 0 || ret_stand_in->id != 0 ? code : machine_start_instance(machine, origin, &id);
 }

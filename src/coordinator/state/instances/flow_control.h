@@ -38,7 +38,7 @@ struct text *flow_queue_of_retry(const struct machine *machine, const struct ins
 /* Sets a refusal if a retry or a fork of the instance `id` could overwrite the work of a later start. */
 int flow_check_rerun(struct machine *machine, const struct instance_origin *old, uint64_t id,
                      struct answer *ret_answer);
-/* Starts an instance for an event or a failure. `ret_started` is false if another instance stands in for it. */
-int flow_start(struct machine *machine, struct instance_origin *origin, bool *ret_started);
+/* Starts an instance for an event or a failure. The id in `ret_stand_in` is 0 if the instance is a new one. */
+int flow_start(struct machine *machine, struct instance_origin *origin, struct stand_in *ret_stand_in);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include "catalog/tables/held.h"
 #include "catalog/tables/step_results.h"
+#include "coordinator/state/functions/code_events.h"
 #include "coordinator/state/instances/unhandled.h"
 #include "coordinator/state/jobs/internal.h"
 #include "base/utf8.h"
@@ -373,6 +374,8 @@ static int create(struct fork *fork, struct slice args, struct buffer *warning, 
 	struct machine *machine = fork->machine;
 	struct running *running = NULL;
 	int code = insert(fork, args, &running);
+	if (code == 0)
+		code = events_fork(machine, fork->origin.id, fork->from, running);
 	if (code == 0 && has_given_up(&fork->origin))
 		code = unhandled_pass_on(machine, fork->origin.id, fork->from, running, error);
 	if (code != 0)

@@ -1,4 +1,6 @@
-/* From its first wait for a name and a key until it completes or is cancelled, an instance is a listener of those events.
+/* Applies the events in the stored log entries of state machine 12. Later ones use functions/code_events.h.
+ *
+ * From its first wait for a name and a key until it completes or is cancelled, an instance is a listener of those events.
  * It keeps the ones that no wait takes in its queue of signals. A failed instance stays a listener until it is forked or
  * deleted. Private to the state machine. The functions return the catalog's code.
  *
@@ -12,11 +14,17 @@
 
 /* A wait for an event has been opened and looked up in the queue. This may fail the wait. */
 int listener_wait(struct machine *machine, struct call *wait);
-/* Returns 1 if the instance can keep an event of this size. Otherwise it marks the listener, and returns 0. */
-int listener_has_room(struct machine *machine, uint64_t instance, struct event_address event, size_t size);
-/* Keeps an event for a listener that has finished, if it has failed and has room. */
-int listener_keep_for_retry(struct machine *machine, uint64_t instance, struct event_address event, struct slice value,
-                            struct slice types);
+
+struct copied_event {
+	struct machine *machine;
+	const Log__Entry *command;
+	struct event_address address;
+	const uint64_t *waits; /* This has the instance of each open wait, in ascending order. */
+	size_t wait_count, subscriber_count;
+};
+
+/* Sends the event to its open waits, and to the other listeners as far as the limits of an event leave room for them. */
+int listeners_deliver(const struct copied_event *event, uint32_t *woken, struct error *error);
 /* A new fork listens in the place of its origin, and has missed the events that its origin has missed. */
 int listeners_take_over(struct machine *machine, uint64_t origin, struct running *fork);
 /* A retried or forked instance listens for the events that the waits in its journal name. */

@@ -2,8 +2,9 @@
 #include "coordinator/state/instances/unhandled.h"
 
 #include "base/json_reader.h"
-#include "catalog/tables/event_waits.h"
+#include "catalog/tables/event_log.h"
 #include "catalog/tables/forks.h"
+#include "coordinator/state/functions/code_events.h"
 #include "coordinator/state/functions/code_internal.h"
 #include "coordinator/state/instances/listeners.h"
 #include "coordinator/state/instances/requests.h"
@@ -93,6 +94,8 @@ int unhandled_end(struct machine *machine, struct running *running, const char *
 	bool is_final = completes || (machine->version >= FEATURE_SETTLED_ENDS && strcmp(state, "cancelled") == 0);
 	for (uint64_t i = 0; is_final && running->code != NULL && i < running->code->is.dropped; i++)
 		code_defer(machine, note_problem, running->id);
+	if (!is_final && !running->has_no_signals && runs_code(running) && machine->version >= FEATURE_EVENT_LOG)
+		return catalog_cursors_hold(machine->catalog, running->id, false);
 	if (!is_final || running->has_no_signals || machine->version < FEATURE_SETTLED_ENDS)
 		return 0;
 	/* Nobody has sent the kept events to this instance in particular, so they are not reported. */
@@ -170,7 +173,9 @@ static int send_with_types(const struct visit *visit, const struct queued_signal
 static int send_taken(const struct visit *visit, const struct catalog_call *wait)
 {
 	struct queued_signal signal = {wait->process, wait->args, wait->result, wait->ref, false};
-	int code = 0;
+	int code = event_was_received(visit->machine, visit->origin, wait->ref);
+	if (code != 0) /* The fork finds that event in the log. */
+		return code < 0 ? code : 0;
 	if (wait->batch_max == 0)
 		return send_with_types(visit, &signal, VALUE_RESULT);
 	JSON_EACH (item, wait->result) {

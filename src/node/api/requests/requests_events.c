@@ -38,12 +38,16 @@ void request_emit(const struct request *request)
 	    value_types_check(to_slice(body->types), &error) != 0 ||
 	    value_types_check(to_slice(body->args_types), &error) != 0) {
 		request_refuse(request, error.code, "%s", error.text);
+	} else if (body->again != 0 &&
+	           (body->key[0] != '\0' || value.size + body->types.len + body->args_types.len != 0)) {
+		request_refuse(request, ERR_INVALID,
+		               "an event that is emitted again keeps its key and value; omit them");
 	} else if (!request_is_scoped(request) || may_emit(request, body->name)) {
 		Log__Entry command = LOG_ENTRY(
 			BODY_EMIT(.name = bytes_of(body->name),
 		                  .key = bytes_of(body->key[0] != '\0' ? body->key : "null"),
 		                  .value = to_bytes(value.size != 0 ? value : SLICE("null")), .types = body->types,
-		                  .args_types = body->args_types),
+		                  .args_types = body->args_types, .again = body->again),
 			.traceparent = to_bytes(traceparent_accept(slice_of(request->message->traceparent))));
 		request_propose(request, &command);
 	}
