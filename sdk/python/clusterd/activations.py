@@ -13,6 +13,7 @@ import math
 import os
 import time
 import uuid
+import zlib
 from typing import Any, Awaitable, Callable, Mapping, Sequence
 
 import msgspec.json
@@ -27,6 +28,7 @@ from .decoding import RUN_NAME
 from .definitions import Definition
 from .errors import MESSAGE_CHARACTERS, Blocked, Error, UnreadableValueError, storable
 from .execution import Command, Entry, Execution, replay
+from .identity import code_identity
 from .json_text import TypedText, encode, encode_packed, encode_plain, parse_json, sendable
 from .logs import Log, log
 from .marks import as_recorded
@@ -110,6 +112,7 @@ class Workflows:
         self._client = client
         self._read_journal = read_journal
         self._capacity = cache
+        self._code = code_identity()
         self._cache: collections.OrderedDict[int, Execution] = collections.OrderedDict()
         self.endings: dict[str, tuple[Entry, Sequence[Callable[[Entry], None]]]] = {}  # By the activation's call.
         self._busy: dict[int, asyncio.Event | None] = {}  # It has an event if another call waits for the instance.
@@ -187,7 +190,11 @@ class Workflows:
             execution.log, execution.origin["retried"] = call.log, activation.get("retried")
             while outcomes and outcomes[-1]["seq"] > activation["until"]:
                 outcomes.pop()
-            execution.identity = "" if CHECKED_OPERATIONS else None
+            if not execution.seq:
+                execution.has_marks |= "marks" in activation and not execution.has_operations
+                # A fork has the marks of its origin, but another id, which an argument may contain.
+                if execution.has_marks or CHECKED_OPERATIONS:
+                    execution.identity = f"{zlib.crc32(b'%d' % instance, self._code):08x}"
             await job.deliver(execution, outcomes or [])
             if execution.next_ref <= CHECKED_OPERATIONS and any(each.mark for each in execution.commands):
                 await self._check_arguments(job, execution, assignment)
@@ -305,6 +312,8 @@ class Workflows:
         for command in commands:
             ref, text = command.ref, command.text
             key, result = (execution.instance, ref), None
+            if command.mark and execution.has_marks:
+                text = b'{"mark":%b,%b' % (msgspec.json.encode(command.mark), text[1:])
             if command.op == "run" and (attempt := self.unclaimed.get(key)):
                 call = attempt.call
                 result = None if call._chunks.count else attempt.result

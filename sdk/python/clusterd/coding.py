@@ -30,7 +30,7 @@ EXPOSED_LINK = ("a value with a link is so large that it would be stored as a fi
                 "link; pass the link in a separate, small value")
 PARTS = ("activation", "commands", "entries", "given", "error", "failure")  # The members that hold further records.
 
-TYPES = ("types", "args_types")  # They are encrypted like values, but never go into a file.
+TYPES = ("types", "args_types", "mark")  # They are encrypted like values, but never go into a file.
 ENVELOPE = "envelope"  # With this parameter, the body of a start or a signal is a message with types.
 
 _ROUTE = re.compile(r"/v1/(?:(workflows)/[^/?]+/start|(instances)/[^/?]+/(?:signals|requests)/[^/?]+|[^?]*)(?:\?|$)")

@@ -69,7 +69,8 @@ class Execution:
         "has_journal", "_cancel_comes", "_stopped_seq", "_moved_on", "_early", "_overtaken_at", "_rehearsal",
         "_stretch", "_first_ref", "next_ref", "_started_ms", "settled", "_draws", "_last_draw", "_seed", "source",
         "_changes", "_main", "_blocked", "_warned", "_finished", "_must_unwind", "aftermath",
-        "_closing", "withheld", "_unrecorded", "watches_runs", "_is_rehearsal", "identity", "__weakref__",
+        "_closing", "withheld", "_unrecorded", "watches_runs", "_is_rehearsal", "identity", "has_marks",
+        "__weakref__",
     )
 
     def __init__(self, definition: Definition, instance: int, journal: Sequence[Entry] = ()) -> None:
@@ -107,6 +108,7 @@ class Execution:
         self.misfit = ""  # Describes the last value of the replay that has not fitted its type.
         self.comparison: Comparison | None = None  # Set if the replay decides on a move to this build.
         self.identity: str | None = None  # With that of its code, it marks operations and compares their arguments.
+        self.has_marks = False  # The cluster records the marks of this instance.
         self.cancelled = False
         self.interrupted: list[str] = []
         self.may_start = True  # The runs among the commands may begin before the cluster has recorded them.
@@ -121,6 +123,7 @@ class Execution:
         for entry in journal:
             if entry["type"] == "operation":
                 self._recorded[entry["ref"]] = entry
+                self.has_marks |= "mark" in entry
                 self._optional.update([entry["ref"]] if _is_optional(entry) else [])
         for position, entry in enumerate(journal):
             if entry["type"] == "result" and entry["ref"] in self._optional:
@@ -157,6 +160,11 @@ class Execution:
     @property
     def replaying(self) -> bool:
         return self.seq <= self.after or self.ended or self.is_trial
+
+    @property
+    def has_operations(self) -> bool:
+        """Whether its journal has operations that the function has not issued yet."""
+        return bool(self._recorded)
 
     def deliver(self, *outcomes: Entry) -> None:
         """After each outcome, runs the function until it is idle. Raises Blocked."""
@@ -348,8 +356,8 @@ class Execution:
     def _begin(self, start: Entry) -> None:
         self._first_ref = self.next_ref = start["first_ref"]
         self._seed = start["seed"]
-        # A journal does not tell whether its instance has begun under a release that allowed such changes.
-        self.watches_runs = self._first_ref == 1 and self.seq > self.after and not self._recorded
+        # An instance without marks may have begun under a release that allowed such changes.
+        self.watches_runs = self._first_ref == 1 and (self.has_marks or (self.seq > self.after and not self._recorded))
         try:
             arguments = decoding.convert(self, start["args"], start.get("args_types"), None)
             if self.is_strict:
@@ -537,7 +545,9 @@ class Execution:
         operation.ref = ref = self.next_ref
         operation.recorded = self._recorded.pop(ref, operation.recorded)
         draws, self._last_draw = (0, self._last_draw) if op == "changed" else (self._last_draw, 0)
-        mark = (self.identity, digests or {}) if self.identity is not None and op in EFFECTS else None
+        # The mark of the first operation tells a replay that the instance has marks.
+        is_marked = self.identity is not None and (op in EFFECTS or (ref == self._first_ref and op != "changed"))
+        mark = (self.identity or "", digests or {}) if is_marked else None
         if not operation.recorded:
             drawn = b'"draws":%d,' % draws if draws else b""
             self.commands.append(Command(op, ref, self.seq, b'{"ref":%d,%b%b' % (ref, drawn, text[1:]), mark))

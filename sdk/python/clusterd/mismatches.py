@@ -10,7 +10,7 @@ CLIENT_WRITE = ("the function writes through a client at {}, which every replay 
 DIRECT_CALL = ("the function calls the step {0} directly at {1}, which every replay would repeat, so the step did not "
                "run; use `await ctx.call({0}, ...)`")
 OTHER_ARGUMENTS = ("; a replay must compute the same arguments, so use ctx.now, ctx.random and ctx.uuid, sort each "
-                   "set, and read other data in a step")
+                   "set, and read other data in a step; `workflow retry --force` accepts a recorded difference")
 
 
 def line_of(frames: Iterable[Any]) -> str:

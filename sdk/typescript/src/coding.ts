@@ -21,7 +21,7 @@ const LINK = /cdl_[0-9a-f]{49}/;
 export const EXPOSED_LINK =
   "a value with a link is so large that it would be stored as a file, where a read token could use the link; " +
   "pass the link in a separate, small value";
-const TYPES = ["types", "args_types"]; // They are encrypted like values, but never go into a file.
+const TYPES = ["types", "args_types", "mark"]; // They are encrypted like values, but never go into a file.
 const ROUTE = /^\/v1\/(?:(workflows)\/[^/?]+\/start|(instances)\/[^/?]+\/(?:signals|requests)\/[^/?]+)(?:\?|$)/;
 const ROUTE_WITH_VALUES = /^\/v1\/(?:workflows\/|events\/|bulk\/signal|schedules\/)/;
 

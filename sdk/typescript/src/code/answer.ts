@@ -30,7 +30,9 @@ export function takeAnswer(execution: Execution, token: string): string {
   let count = 0;
   let texts = "";
   for (let bytes = 0; count < commands.length && count < ANSWER_COMMANDS; count++) {
-    const text = textOf(commands[count]!);
+    const { mark } = commands[count]!;
+    let text = textOf(commands[count]!);
+    if (mark && execution.hasMarks) text = `${text.slice(0, -1)},"mark":${JSON.stringify(mark)}}`;
     bytes += commands.length > 1 ? Buffer.byteLength(text) + 1 : 0; // A single command always fits.
     if (bytes > ANSWER_BYTES && count > 0) break;
     texts += count > 0 ? `,${text}` : text;

@@ -50,6 +50,7 @@ export class Execution {
   isSilent = false; // Set if it is replayed only to see what it does, and none of its commands is sent.
   /** Set if the replay decides whether the instance may move to this code, so that any doubt blocks it. */
   trial?: Comparison;
+  hasMarks = false; // The cluster records the marks of this instance.
   identity?: string; // With that of its code, it marks operations and compares their arguments.
   /**
    * Set in `check`: a renamed field blocks it, and so does a failure on its arguments or on old outcomes. This list gets
@@ -584,7 +585,7 @@ export class Execution {
     const draws = this.#draws.takeLast();
     const isOther = recorded && (recorded.op !== op || recorded.name !== name || !recorded.batch_max !== !open.isBatch);
     const difference = isOther ? `issues ${label(open)}` : recorded && this.trial?.difference(recorded, members, draws);
-    const isMarked = this.identity !== undefined && (isStep(open) || isMessage(open));
+    const isMarked = this.identity !== undefined && (isStep(open) || isMessage(open) || ref === this.#firstRef);
     const mark = isMarked ? markOf(this.identity!, run?.args) : undefined;
     const other = !difference && recorded && mark && differenceFrom(recorded, mark, members);
     if (difference || other) {

@@ -2,6 +2,7 @@
 // a bounded cache, and replays the journal of any other. Dropping one from the cache only leaves its promises pending.
 import { AsyncResource } from "node:async_hooks";
 import { randomUUID } from "node:crypto";
+import { crc32 } from "node:zlib";
 import { Attempt, failed, finishWith, resultMembers, startStep } from "../calls.js";
 import type { Assignment, Finish, Release, Result, Slots } from "../calls.js";
 import type { Client } from "../client.js";
@@ -19,6 +20,7 @@ import { delayedCancel, placeCancel } from "./cancellation.js";
 import { checks } from "./checks.js";
 import { Comparison } from "./comparison.js";
 import { Execution } from "./execution.js";
+import { codeIdentity } from "./identity.js";
 import { readJournal, type Journal, type Outcome } from "./journal.js";
 import { addCommands, letClockAdvance } from "./marks.js";
 import type { Command } from "./operations.js";
@@ -43,6 +45,8 @@ interface Activation {
   /** Set in a trial after a retry or a forced move. */
   forced?: boolean;
   retried?: number;
+  /** Set in a first activation if the cluster records marks. */
+  marks?: boolean;
   /** Set if the free slots are for calls that wait in the cluster. */
   queue_runs?: boolean;
 }
@@ -136,6 +140,7 @@ export class Host {
   readonly #tokenPrefix = randomUUID().slice(-12);
   readonly #context = new AsyncResource("clusterd.host");
   readonly #uplink: HttpUplink;
+  readonly #code = codeIdentity();
   #answers = 0;
 
   constructor(
@@ -256,8 +261,14 @@ export class Host {
     return why ? blocked(why.reason, why.message) : '{"token":"trial","commands":[]}';
   }
 
+  /** A fork has the marks of its origin, but another id, which an argument may contain. */
+  #identify(execution: Execution, hasMarks: boolean): void {
+    const isCompared = (execution.hasMarks = hasMarks) || CHECKED_OPERATIONS > 0;
+    execution.identity = isCompared ? crc32(String(execution.instance), this.#code).toString(16) : undefined;
+  }
+
   /** Gives the function its outcomes, and then goes on with #activate. */
-  #catchUp(serving: Serving, { after, until, token, entries, retried }: Activation): void {
+  #catchUp(serving: Serving, { after, until, token, entries, retried, marks }: Activation): void {
     const { assignment } = serving;
     const cached = this.#cache.get(assignment.instance);
     const known = token && cached?.token === token ? cached : undefined;
@@ -265,7 +276,7 @@ export class Host {
     execution.origin.retried = retried;
     execution.mayHoldBody = true;
     if (assignment.isPlain) for (const entry of entries ?? []) if (entry.type === "result") entry.isPlain = true;
-    execution.identity = CHECKED_OPERATIONS ? "" : undefined;
+    if (!known) this.#identify(execution, Boolean(marks));
     const goOn = () => this.#activate(serving, execution);
     const activate = () => {
       const last = CHECKED_OPERATIONS ? execution.commands.findLast(({ mark }) => mark) : undefined;
@@ -286,7 +297,15 @@ export class Host {
     if (fits && !delayedCancel(entries)) return execution.deliverThen(entries, until, activate);
     const caughtUp: Promise<unknown> = known
       ? this.#readNew(assignment, execution, known.until).then(({ outcomes }) => execution.deliver(outcomes, until))
-      : this.#read(assignment).then((journal) => replay(execution, { ...journal, answered: after }, until));
+      : this.#read(assignment).then((journal) => {
+          const recorded = [...journal.operations.values()];
+          if (recorded.length > 0)
+            this.#identify(
+              execution,
+              recorded.some((one) => "mark" in one),
+            );
+          return replay(execution, { ...journal, answered: after }, until);
+        });
     caughtUp.then(activate, (error) => serving.finish(unreadable(error)));
   }
 

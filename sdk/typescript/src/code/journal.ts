@@ -54,7 +54,8 @@ export interface Recorded {
   name: string;
   cancelled?: boolean;
   batch_max?: number;
-  mark?: Mark;
+  /** It is null if the user has accepted any arguments. */
+  mark?: Mark | null;
   /** Only a trial gets these two. */
   given?: Record<string, unknown>;
   draws?: number;
