@@ -188,6 +188,7 @@ class Workflows:
             if "lineage" not in execution.origin:
                 execution.origin = {**origin_of(assignment), **execution.origin}
             execution.log, execution.origin["retried"] = call.log, activation.get("retried")
+            execution.origin["cluster_version"] = activation.get("version", 0)
             while outcomes and outcomes[-1]["seq"] > activation["until"]:
                 outcomes.pop()
             if not execution.seq:

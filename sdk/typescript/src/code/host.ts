@@ -45,6 +45,7 @@ interface Activation {
   /** Set in a trial after a retry or a forced move. */
   forced?: boolean;
   retried?: number;
+  version?: number;
   /** Set in a first activation if the cluster records marks. */
   marks?: boolean;
   /** Set if the free slots are for calls that wait in the cluster. */
@@ -268,12 +269,13 @@ export class Host {
   }
 
   /** Gives the function its outcomes, and then goes on with #activate. */
-  #catchUp(serving: Serving, { after, until, token, entries, retried, marks }: Activation): void {
+  #catchUp(serving: Serving, { after, until, token, entries, retried, marks, version }: Activation): void {
     const { assignment } = serving;
     const cached = this.#cache.get(assignment.instance);
     const known = token && cached?.token === token ? cached : undefined;
     const execution = known?.execution ?? this.#newExecution(assignment);
     execution.origin.retried = retried;
+    execution.origin.clusterVersion = version ?? 0;
     execution.mayHoldBody = true;
     if (assignment.isPlain) for (const entry of entries ?? []) if (entry.type === "result") entry.isPlain = true;
     if (!known) this.#identify(execution, Boolean(marks));

@@ -8,6 +8,8 @@ import { DEFAULTS } from "./verdicts.js";
 
 /** What the calls of an instance say about its start. */
 export interface Origin {
+  /** The version of the cluster's state machine. Only an activation has it. */
+  clusterVersion?: number;
   traceparent?: string;
   started_ms?: number;
   lineage?: string;
