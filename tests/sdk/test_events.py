@@ -75,11 +75,6 @@ def resume(client: Client, instance: int, action: str) -> int:
     return instance
 
 
-def rows(client: Client, instance: int) -> list[int]:
-    tables = "signal", "event_listener"
-    return [len(client.sql(f"SELECT 1 FROM {table} WHERE instance = ?1", instance)) for table in tables]
-
-
 @pytest.mark.parametrize("action", ["retry", "fork"])
 def test_a_failed_instance_keeps_events_with_their_types(client: Client, action: str) -> None:
     instance, day = failed_order(client, action, 2), datetime.date(2030, 1, 2)
@@ -88,20 +83,17 @@ def test_a_failed_instance_keeps_events_with_their_types(client: Client, action:
 
 
 @pytest.mark.parametrize("action", ["retry", "fork"])
-def test_a_failed_instance_has_the_usual_room_for_events(client: Client, action: str) -> None:
+def test_a_failed_instance_misses_no_event(client: Client, action: str) -> None:
     instance = failed_order(client, key := f"full {action}", 9)
     for n in range(10):
         client.emit("paid", [n, "x" * 1_000_000], key=key)
-    assert client.wait(resume(client, instance, action), 10 * SLOWNESS) == [*range(8), "limit"]
+    assert client.wait(resume(client, instance, action), 10 * SLOWNESS) == [*range(9)]
 
 
-def test_a_failed_instance_stops_listening_when_it_is_forked_or_deleted(client: Client) -> None:
-    forked, deleted = failed_order(client, "gone"), failed_order(client, "gone")
-    assert rows(client, forked) == rows(client, deleted) == [0, 1]
-    client.fork(forked)
-    client.delete_instance(deleted)
+def test_a_failed_instance_gets_no_copy_of_an_event(client: Client) -> None:
+    instance = failed_order(client, "gone")
     client.emit("paid", key="gone")
-    assert rows(client, forked) == rows(client, deleted) == [0, 0]
+    assert client.sql("SELECT 1 FROM signal WHERE instance = ?1", instance) == []
 
 
 def test_a_retry_takes_back_its_key_although_it_has_kept_an_event(client: Client) -> None:

@@ -1,4 +1,4 @@
-"""Runs the Python programs in examples/code and examples/cart against a real node."""
+"""Runs the Python programs in examples/code, examples/cart and examples/reminders against a real node."""
 
 import contextlib
 import json
@@ -84,6 +84,11 @@ def test_cart(node):
         assert change("ann", "checkout").startswith("charged 350 cents")
         assert change("ann", "add", "lamp") == "lamp"
         assert [row["result"] for row in node.client.instances(labels={"customer": "ann"})] == [None, ["tea"]]
+
+
+def test_reminders():
+    pytest.importorskip("fastapi")
+    subprocess.run([sys.executable, "-Bm", "pytest", "-pno:cacheprovider", EXAMPLES.parent / "reminders"], check=True)
 
 
 def test_web(node):

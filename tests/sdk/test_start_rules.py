@@ -429,28 +429,24 @@ def test_an_instance_keeps_the_events_between_its_waits_and_drops_the_rest_quiet
         assert client.sql(f"SELECT * FROM {table} WHERE instance = ?1", instance) == []
 
 
-def test_a_full_queue_refuses_no_event_and_fails_the_wait_after_the_kept_ones(client: Client) -> None:
+def test_an_instance_gets_more_events_than_its_queue_of_signals_would_hold(client: Client) -> None:
     instance = collecting(client, "full")
     for n in range(1, 11):
         assert client.emit("tick", [n, "x" * 1_000_000], key="full") == (0, 0)
-    client.emit("tick", "small", key="full")
-    client.signal(instance, "take", 10)
-    until(lambda: client.sql("SELECT 1 FROM pi_call WHERE instance = ?1 AND ref = 12", instance))
-    assert client.emit("tick", "later", key="full").woken == 1
-    waits = client.sql("SELECT result ->> iif(state = 'done', 0, 'cause') AS got, result FROM pi_call"
-                       " WHERE instance = ?1 AND ref > 2 AND ref <= 12 ORDER BY ref LIMIT 2 OFFSET 8", instance)
-    assert [waits[0]["got"], waits[1]["result"]] == ["limit", '"later"']
+    client.signal(instance, "take", 11)
+    until(lambda: client.sql("SELECT 1 FROM pi_call WHERE instance = ?1 AND ref = 13", instance))
+    waits = client.sql("SELECT result ->> 0 AS got FROM pi_call WHERE instance = ?1 AND ref BETWEEN 3 AND 12", instance)
+    assert [each["got"] for each in waits] == [*range(1, 11)]
     client.terminate(instance)
 
 
-def test_listeners_beyond_the_limits_of_an_event_miss_it_and_the_latest_ones_keep_it(client: Client) -> None:
+def test_instances_without_an_open_wait_do_not_count_for_the_limits_of_an_event(client: Client) -> None:
     first = collecting(client, "many")
     others = client.start_many(collect, [{"key": "many"}] * 67)
-    until(lambda: len(client.sql("SELECT 1 FROM event_listener WHERE key = '\"many\"'")) == 68)
-    assert client.emit("tick", 1, key="many").woken == 67
-    client.emit("tick", "x" * 1_000_000, key="many")
-    assert take(client, first, 2) == [0, 1, "limit"]
-    assert len(take(client, others[0], 1)[1]) == 1_000_000
+    client.emit("tick", 1, key="many")
+    until(lambda: len(client.sql("SELECT 1 FROM pi_call WHERE process = 'take' AND instance >= ?1", first)) == 68)
+    assert client.emit("tick", large := "x" * 1_000_000, key="many").woken == 0
+    assert [take(client, first, 2), take(client, others[0], 1)] == [[0, 1, large], [1, large]]
     client.bulk("terminate", workflow="Collect")
 
 

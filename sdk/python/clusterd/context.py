@@ -17,7 +17,7 @@ from .calls import Call, current_call, running_call
 from .child_options import ChildOptions, child_members
 from .closures import Capture
 from .definitions import Arguments, Target, Task, signal_type, target_of
-from .events import SIGNAL_PREFIX, Emitted, checked_event, event_members
+from .events import SIGNAL_PREFIX, Emitted, beginning, checked_event, event_members
 from .handles import NO_VALUE, EventType, SignalType, hint_for, signal_name
 from .loop import dismiss, end_of, pass_on
 from .marks import digests_of
@@ -403,23 +403,35 @@ class Context:
         return self._issue("signal", name, type, batch_max=max or 0, **members)
 
     @overload
-    def event[T](self, name: EventType[T], *, key: Any = ..., timeout: Seconds | None = ...) -> Pending[T]: ...
+    def event[T](
+        self, name: EventType[T], *, key: Any = ..., timeout: Seconds | None = ...,
+        since: datetime.datetime | None = ...,
+    ) -> Pending[T]: ...
 
     @overload
-    def event[T](self, name: str, type: type[T], *, key: Any = ..., timeout: Seconds | None = ...) -> Pending[T]: ...
+    def event[T](
+        self, name: str, type: type[T], *, key: Any = ..., timeout: Seconds | None = ...,
+        since: datetime.datetime | None = ...,
+    ) -> Pending[T]: ...
 
     @overload
     def event(
-        self, name: str, type: object = ..., *, key: Any = ..., timeout: Seconds | None = ...
+        self, name: str, type: object = ..., *, key: Any = ..., timeout: Seconds | None = ...,
+        since: datetime.datetime | None = ...,
     ) -> Pending[Any]: ...
 
-    def event(self, name: Any, type: Any = Any, *, key: Any = None, timeout: Seconds | None = None) -> Any:
-        """Waits for the next event with this name and key. From its first such wait on, the instance keeps them.
+    def event(
+        self, name: Any, type: Any = Any, *, key: Any = None, timeout: Seconds | None = None,
+        since: datetime.datetime | None = None,
+    ) -> Any:
+        """Waits for the oldest event with this name and key that the instance has not had since it was accepted.
 
-        The arguments are as for `signal`. A value that does not fit `type` is reported, and the wait goes on.
-        The operation raises StepError if the instance had no room to keep an earlier event.
+        With `since`, such as `ctx.now()`, this wait and later ones ignore earlier events. The other arguments are as
+        for `signal`. A value that does not fit `type` is reported, and the wait goes on. The operation raises
+        StepError if the event has expired.
         """
-        members = {"key": to_json(key), "timeout_ms": optional_ms(timeout)}
+        since_ms = beginning(self._execution, since)
+        members = {"key": to_json(key), "timeout_ms": optional_ms(timeout), "since_ms": since_ms}
         return self._issue("signal", SIGNAL_PREFIX + checked_event(name), hint_for(name, type), **members)
 
     def emit[T](self, name: str | EventType[T], value: T = NO_VALUE, *, key: Any = None) -> Pending[Emitted]:

@@ -23,7 +23,7 @@ lazy from .execution import Execution
 RANGES = {
     "retries": (0, 1_000_000), "priority": (-1000, 1000), "instance": (1, 2 ** 63 - 1),
     **dict.fromkeys(["ms", "until_ms", "timeout_ms", "delay_ms", "backoff_ms", "backoff_max_ms"], (0, 2 ** 53)),
-    "concurrency": (1, 1_000_000), "deadline_ms": (1, 2 ** 53), "batch_max": (1, 1000),
+    "concurrency": (1, 1_000_000), "deadline_ms": (1, 2 ** 53), "batch_max": (1, 1000), "since_ms": (0, 2 ** 53),
 }
 NOT_RECORDED: Mapping[str, Any] = types.MappingProxyType({})
 

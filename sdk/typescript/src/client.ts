@@ -6,10 +6,10 @@ import { sendBundle, type RegisterOptions } from "./bundle.js";
 import { Coder, type Codec } from "./coding.js";
 import { checkOptions, integerIn, nameOf, type Arguments, type Workflow } from "./definitions.js";
 import { findCluster, findTestNode } from "./discovery.js";
-import { ApiError, ClusterdError, isAbsent, TimeoutError, WorkflowError } from "./errors.js";
-import { checkEvent, eventMembers, type Emitted } from "./events.js";
+import { ClusterdError, isAbsent, TimeoutError, WorkflowError } from "./errors.js";
+import { checkEvent, eventMembers, listEvents, type Emitted, type EmittedEvent, type EventFilter } from "./events.js";
 import { callService, Store, type RpcOptions } from "./extensions.js";
-import { follow } from "./follow.js";
+import { follow, lastPosition } from "./follow.js";
 import { Jobs, type JobChange } from "./jobs.js";
 import { listedEntry, precondition, readEntry, type StoredKey } from "./keys.js";
 import { withLock, type Lock, type LockOptions } from "./lock.js";
@@ -406,6 +406,17 @@ export class Client extends Transfers {
     return this.#signal(name, request, options.idempotencyKey, "emit");
   }
 
+  /** Emits a new event with the key and the value of the one that `emitted` lists with this `id`. */
+  async emitAgain(event: EventName, id: number, options: { idempotencyKey?: string } = {}): Promise<Emitted> {
+    const [name, body] = [checkEvent(event), encode({ again: id })];
+    return this.#signal(name, { path: route`/v1/events/${name}`, body }, options.idempotencyKey, "emit");
+  }
+
+  /** Yields the emitted events that match every given filter, newest first. */
+  async *emitted({ instance, ...filter }: EventFilter = {}): AsyncGenerator<EmittedEvent> {
+    yield* listEvents(this.transport, filter, instance === undefined ? undefined : await this.#resolve(instance));
+  }
+
   /**
    * Sends a request, which the function takes with `ctx.request`, and waits for its reply.
    * @throws RequestError if the function refuses it or the instance ends first, and TimeoutError after `timeoutMs`.
@@ -607,16 +618,7 @@ export class Client extends Transfers {
     options: { instance?: InstanceId; after?: number; types?: string[] } = {},
   ): AsyncGenerator<HistoryEvent> {
     const instance = options.instance === undefined ? undefined : await this.#resolve(options.instance);
-    let { after } = options;
-    if (instance === undefined && after === undefined) {
-      const query = "SELECT coalesce(max(value), 0) AS seq FROM meta WHERE key = 'history_seq'";
-      try {
-        after = (await this.sql<{ seq: number }>(query))[0]!.seq;
-      } catch (error) {
-        // A token with a scope cannot use SQL. But the nodes that accept such tokens say where their stream begins.
-        if (!(error instanceof ApiError && error.status === 403)) throw error;
-      }
-    }
+    const after = options.after ?? (instance === undefined ? await lastPosition(this) : undefined);
     const query = { instance, type: options.types?.join() };
     yield* this.#coder.showAll(follow<HistoryEvent>(this.transport, "/v1/events", query, { after }));
   }

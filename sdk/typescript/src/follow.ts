@@ -1,10 +1,24 @@
 // Follows a server-sent event stream of the cluster, and resumes it on another node after a failure.
 import type { IncomingMessage } from "node:http";
+import type { Client } from "./client.js";
+import { ApiError } from "./errors.js";
 import { sleep } from "./timers.js";
 import { backoff, chunks, isTemporary, withQuery, type Query, type Transport } from "./transport.js";
 import { decode } from "./values.js";
 
 const SILENCE_MS = 40000; // A node sends a comment every 15 s.
+
+/** Returns the position of the latest history event. */
+export async function lastPosition(client: Client): Promise<number | undefined> {
+  const query = "SELECT coalesce(max(value), 0) AS seq FROM meta WHERE key = 'history_seq'";
+  try {
+    return (await client.sql<{ seq: number }>(query))[0]!.seq;
+  } catch (error) {
+    // A token with a scope cannot use SQL. But the nodes that accept such tokens say where their stream begins.
+    if (error instanceof ApiError && error.status === 403) return undefined;
+    throw error;
+  }
+}
 
 /** Yields the fields of each complete message. */
 async function* serverSentEvents(response: IncomingMessage): AsyncGenerator<Map<string, string>> {

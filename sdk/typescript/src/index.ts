@@ -31,7 +31,7 @@ export {
   WorkflowError,
 } from "./errors.js";
 export type { Cause } from "./errors.js";
-export type { Emitted } from "./events.js";
+export type { Emitted, EmittedEvent, EventFilter } from "./events.js";
 export type { FileOptions, FileValue } from "./files.js";
 export type { RpcOptions, Store, StoreOptions } from "./extensions.js";
 export type { JobChange, JobId, Jobs } from "./jobs.js";

@@ -48,7 +48,8 @@ export const SIGNATURES = {
   client: {
     start: [3, ...START, "reuseKey"], run: [3, ...START, "reuseKey", ...WAIT], startMany: 3, wait: [2, ...WAIT],
     signalWithStart: [3, ...START, "signal", "value", "signalKey", "redeliver", "idempotencyKey"],
-    signal: [4, "key", "idempotencyKey"], emit: [3, "key", "idempotencyKey"],
+    signal: [4, "key", "idempotencyKey"], emit: [3, "key", "idempotencyKey"], emitAgain: [3, "idempotencyKey"],
+    emitted: [1, "name", "key", "since", "until", "instance"],
     request: 4, stream: 3, link: 2, startLink: 2, revokeLinks: 1,
     instance: 1, list: [1, ...FILTERS], instances: 1, count: 1, bulk: 3, workers: 0, calls: 1, history: 1,
     logs: [2, "ref"], published: 1, waiting: 1, events: [1, "instance", "after", "types"],
@@ -83,7 +84,7 @@ export const SIGNATURES = {
     attach: 0, detach: 0, replace: 2, away: [2, "delayMs"], advance: 1,
   },
   instance: { signal: [3, "key", "delayMs"], request: [3, "key"], stream: 1, cancel: [1, "delayMs"], result: 0 },
-  node: { serve: 1, stop: 1 }, // `stop` is made for hooks such as `after`, which pass their context.
+  node: { serve: 1, advance: 1, stop: 1 }, // `stop` is made for hooks such as `after`, which pass their context.
   database: { createTables: 0, transact: [2, "key", "isolation", "orm"], relay: [2, "signal"], prune: 2 },
   outbox: { start: 3, signal: 4, signalWithStart: 3, emit: 3 },
 } as const satisfies Record<string, Record<string, Signature>>;

@@ -1,16 +1,21 @@
 """The client's methods that read, signal and control one instance."""
 
+import contextlib
+import datetime
 import warnings
 from typing import Any, Iterator, Sequence
 
+import msgspec.json
+
+from ..coding import has_encoded
 from ..errors import APIError
 from ..events import Emitted, checked_event, event_members
 from ..following import Feed, follow
-from ..handles import NO_VALUE, EventType, SignalType, signal_name
+from ..handles import NO_VALUE, EventType, SignalType, hint_for, signal_name
 from ..json_text import encode
-from ..sending import as_json, pack
+from ..sending import as_json, pack, unpack
 from ..targets import Instance
-from ..transport import quote, with_query
+from ..transport import quote, timestamp, with_query
 from ..writing import to_json
 from .base import body_of, pass_on_warning
 from .storage import Storage
@@ -94,9 +99,42 @@ class Instances(Storage):
             APIError: The event has more than 10,000 receivers.
         """
         name = checked_event(name)
-        body = encode(event_members(name, value, key))
-        response = self._post("emit", name, f"/v1/events/{quote(name)}", body, idempotency_key)
+        return self._emit(name, event_members(name, value, key), idempotency_key)
+
+    def emit_again(self, name: str | EventType[Any], id: int, *, idempotency_key: str | None = None) -> Emitted:
+        """Emits a new event with the key and the value of the one that `emitted` lists with this `id`."""
+        return self._emit(checked_event(name), {"again": id}, idempotency_key)
+
+    def _emit(self, name: str, members: dict[str, Any], idempotency_key: str | None) -> Emitted:
+        response = self._post("emit", name, f"/v1/events/{quote(name)}", encode(members), idempotency_key)
         return Emitted(response["started"], response["woken"])
+
+    def emitted(
+        self, name: str | EventType[Any] | None = None, *, key: Any = None, since: datetime.datetime | None = None,
+        until: datetime.datetime | None = None, instance: Instance | None = None, limit: int | None = None,
+        type: Any = Any,
+    ) -> Iterator[dict[str, Any]]:
+        """Lists the emitted events that match every given filter, newest first.
+
+        Args:
+            since: Only those emitted at or after this time. `until` is exclusive.
+            instance: Only those that have started or reached this instance.
+            type: The type to convert the values to. Default: that of the EventType. Other values stay JSON.
+
+        Yields:
+            Events, each with `id`, `name`, `key`, `value`, `time_ms`, `sender`, `started`, `woken` and `receipts`.
+        """
+        rows = self._pages(
+            "/v1/event-log", limit, name=None if name is None else checked_event(name),
+            key=None if key is None else msgspec.json.encode(to_json(key), order="sorted"),
+            since=since and timestamp(since), until=until and timestamp(until),
+            instance=None if instance is None else self._id(instance),
+        )
+        for row in rows:
+            if not has_encoded(row):
+                with contextlib.suppress(TypeError):
+                    row["value"] = unpack(row["value"], row.get("types"), hint_for(name or "", type), "the event")
+            yield row
 
     def cancel(self, instance: Instance) -> None:
         """Cancels an instance, which then compensates. Raises APIError "conflict" if it has finished."""

@@ -1,28 +1,65 @@
-"""Delivers an event in a simulation, without the cluster's limits."""
+"""Delivers events in a simulation, where none expires, and starts their subscribers and the handlers of failures."""
 
 import copy
+import dataclasses
 import functools
-from typing import Any, Mapping
+from typing import Any
 
+from ..definitions import Definition, declared_last
+from ..errors import Error
 from ..events import SIGNAL_PREFIX
-from .instances import Message
+from ..execution import Entry
+from ..sending import Packed
+from .instances import Message, State, TestInstance
 lazy from .simulation import Simulation
 
+FAILURE_LABEL = "clusterd/failure-of"
 
-def emit(simulation: Simulation, event: Mapping[str, Any]) -> dict[str, int]:
-    """`event` has the members of the command `send`. Returns the numbers `started` and `woken`."""
-    signal = Message(event["name"], event.get("key"), event.get("value"), event.get("types"))
-    name, started, woken = signal.name.removeprefix(SIGNAL_PREFIX), 0, 0
+
+def emit(simulation: Simulation, sent: Entry) -> dict[str, int]:
+    """`sent` has the members of the command `send`. Returns the numbers `started` and `woken`."""
+    event = Message(sent["name"], sent.get("key"), sent.get("value"), sent.get("types"), emitted_ms=simulation._now_ms)
+    name, started, woken = event.name.removeprefix(SIGNAL_PREFIX), 0, 0
     for instance in simulation._instances.values():
-        if instance.end is None and (signal.name, signal.key) in instance.listens:
-            waits = [each for each in instance.open.values() if each["op"] == "signal" and signal.matches(each)]
-            unserved = max(len(waits) - sum(each.matches(event) for each in instance.signals), 0)
-            woken += unserved
-            instance.signals += [copy.deepcopy(signal) for _ in range(unserved or 1)]
-            simulation._later(0, functools.partial(simulation._offer, instance))
+        if instance.end is None and instance.admits(event):
+            waits = instance.waits_for(event)
+            woken += sum(not any(each.matches(wait) for each in instance.signals) for wait in waits)
+            instance.signals.append(dataclasses.replace(event))
+            if waits:
+                simulation._later(0, functools.partial(simulation._offer, instance))
     for definition in list(simulation._declared.values()):
         if name in definition.settings.get("on", ()):
-            offered = {"event": name, "key": signal.key, "value": signal.value}
-            simulation._trigger(definition.name, offered, event.get("args_types"), {"clusterd/event": name})
+            offered = {"event": name, "key": event.key, "value": event.value}
+            _trigger(simulation, definition.name, offered, sent.get("args_types"), {"clusterd/event": name})
             started += 1
     return {"started": started, "woken": woken}
+
+
+def start_failure_handler(simulation: Simulation, instance: State) -> None:
+    handle: TestInstance[Any] = TestInstance(simulation, instance)
+    handler, end = instance.execution.definition.settings.get("on_failure"), instance.end or {}
+    has_failed = handle.state == "failed" or (handle.state == "cancelled" and instance.reason)
+    if handler and has_failed and FAILURE_LABEL not in instance.labels:
+        error = f"{end['type']}: {end['error']}\n{end['traceback']}" if "error" in end else instance.reason
+        key = next((key for key, each in simulation._keys.items() if each is instance), None)
+        offered = dict(instance=instance.id, workflow=handle.name, key=key, args=handle.args, error=error)
+        if types := instance.arguments.get("args_types"):
+            nodes, root = ([], types) if isinstance(types, str) else (types, len(types) - 1)
+            types = [*nodes, {"is": "dict", "members": {"args": root}}]
+        _trigger(simulation, handler, offered, types, {FAILURE_LABEL: str(instance.id)})
+
+
+def _trigger(simulation: Simulation, name: str, offered: Entry, types: Any, labels: Entry) -> None:
+    """Starts a subscriber or a failure handler, with those of the offered arguments for which it has parameters."""
+    definition = receiver = simulation._declared.get(name) or declared_last.get(name)
+    if name in simulation._replaced and (definition is None or definition.kind != "task"):
+        definition = Definition("task", name, lambda **_: None, {"retries": 0})  # Its attempt runs the replacement.
+        receiver = Definition("process", name, simulation._replaced[name])
+    if definition is None or receiver is None:
+        raise Error(f"the simulation has no function for {name}; pass its worker, or use replace()")
+    arguments = {each: offered[each] for each in offered if receiver.is_open or each in receiver.signature.parameters}
+    given = Packed(arguments, types if arguments.keys() & {"value", "args"} else None)
+    instance = simulation._create(definition, copy.deepcopy(given.members("args")), {"labels": labels})
+    simulation._shared = True
+    if simulation.eager and definition.kind == "task":
+        simulation._eager.append(instance)

@@ -32,9 +32,15 @@ class Message:
     has_moved: bool = False
     has_returned: bool = False
     began: bool = False  # Its start has created its instance.
+    emitted_ms: int | None = None  # Only an event has it.
+    audience: list[int] | None = None  # Once the instance has had the event, only these waits can still get it.
 
     def matches(self, wait: Entry) -> bool:
-        return self.name in wait.get("names", [wait.get("name")]) and bool(wait.get("key") == self.key)
+        is_open_to = self.audience is None or wait["ref"] in self.audience
+        return is_open_to and self.name in wait.get("names", [wait.get("name")]) and bool(wait.get("key") == self.key)
+
+    def precedes(self, wait: Entry) -> bool:
+        return self.emitted_ms is not None and self.emitted_ms < wait["since_ms"] and self.matches(wait)
 
     def note_receiver(self, instance: State) -> None:
         self.began, instance.is_signalled = not instance.is_signalled and not instance.journal, True
@@ -105,7 +111,7 @@ class State:
     open: dict[int, Entry] = dataclasses.field(default_factory=dict)  # The commands that have no outcome yet.
     signals: list[Message] = dataclasses.field(default_factory=list)
     taken: dict[int, list[Message]] = dataclasses.field(default_factory=dict)  # The signals of each wait.
-    listens: list[tuple[str, Any]] = dataclasses.field(default_factory=list)  # The events that it has waited for.
+    beginnings: list[Entry] = dataclasses.field(default_factory=list)  # Its waits for events that had a `since`.
     is_signalled: bool = False  # A signal with a start has reached it.
     children: dict[int, State] = dataclasses.field(default_factory=dict)
     owned: dict[int, State] = dataclasses.field(default_factory=dict)  # The children that end with it.
@@ -123,12 +129,38 @@ class State:
     since: int = 0  # The position at which it was asked.
     end: Entry | None = None
 
+    def issue(self, command: Entry) -> None:
+        if command.get("since_ms"):
+            self.beginnings.append(command)
+            self.consume([each for each in self.signals if each.precedes(command)])
+        self.open[command["ref"]] = command
+
+    def waits_for(self, message: Message) -> list[Entry]:
+        return [each for each in self.open.values() if each["op"] == "signal" and message.matches(each)]
+
+    def admits(self, message: Message) -> bool:
+        return not any(map(message.precedes, self.beginnings))
+
+    def consume(self, messages: list[Message]) -> None:
+        """Takes messages out of the queue. An event stays there for the waits that are open now."""
+        for each in messages:
+            if each.emitted_ms is not None:
+                each.audience = [wait["ref"] for wait in self.waits_for(each)]
+        self.signals = [each for each in self.signals if each.audience or each not in messages]
+
+    def give_back(self, message: Message) -> None:
+        """Puts a message at the front of the queue, unless it is an event that the instance has had otherwise."""
+        if not any(message in each for each in self.taken.values()):
+            message.audience = None
+            if message not in self.signals and self.admits(message):
+                self.signals.insert(0, message)
+
     def take(self, wait: Entry) -> Entry:
         """Ends a wait with the oldest signals that it matches, and returns its outcome."""
         ref = wait["ref"]
         signals = self.taken[ref] = [each for each in self.signals if each.matches(wait)][:wait.get("batch_max", 1)]
-        self.signals = [each for each in self.signals if each not in signals]
         del self.open[ref]
+        self.consume(signals)
         values = [{"value": each.value, "types": each.types} for each in signals]
         if "batch_max" in wait:
             for each in signals:

@@ -15,10 +15,15 @@ from ..client import Client
 from ..coding import Codec
 from ..errors import Error
 from ..surroundings import entering
+from ..transport import Seconds, milliseconds
 from ..worker import Worker
 from .async_steps import shared_loop
 
 START_SECONDS = 60.0
+REST_SECONDS = 30.0
+# This gives the time of the next timer, and the name of a function or step that a worker has yet to finish.
+PENDING = """SELECT (SELECT min(due_ms) FROM timer) AS due_ms,
+    (SELECT coalesce(process, 'a step') FROM call_queue WHERE state IN ('active', 'ready')) AS busy"""
 
 
 def _installed_program() -> str | None:
@@ -55,6 +60,7 @@ class Node:
             self.directory = root / "data"
             # The variables of a real deployment must not make this node join it.
             environment = {name: value for name, value in os.environ.items() if not name.startswith("CLUSTERD_")}
+            environment["CLUSTERD_TEST_CLOCK"] = "true"
             command = [found, "--data-dir", str(self.directory), "--name", "test", "--listen", "127.0.0.1:0", *options]
             with open(root / "log", "wb") as log:
                 process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment)
@@ -69,6 +75,7 @@ class Node:
             self.client.transport.request("GET", "/v1/health")
             stack.enter_context(entering(self.client.transport))
             self._stack = stack.pop_all()
+        self._skipped_ms = 0
 
     def serve(self, worker: Worker) -> None:
         """Declares the functions of `worker`, and serves them in a thread until the node is closed.
@@ -86,6 +93,30 @@ class Node:
         self._stack.callback(thread.join)
         self._stack.callback(copy.stop)  # The second request abandons the running calls.
         self._stack.callback(copy.stop)
+
+    def advance(self, length: Seconds = 0) -> None:
+        """Skips this much of the node's time, from one timer to the next.
+
+        Before each skip and at the end, it waits until no function or step runs, so a skip makes no step time out.
+
+        Raises:
+            Error: A step has not ended, or has found no worker, within 30 seconds.
+        """
+        left, deadline = milliseconds(length), time.monotonic() + REST_SECONDS
+        while True:
+            [row] = self.client.sql(PENDING)
+            now_ms = time.time_ns() // 1_000_000 + self._skipped_ms
+            if row["busy"] or (row["due_ms"] and row["due_ms"] <= now_ms):
+                if time.monotonic() > deadline:
+                    raise Error(f"cannot skip time, because {row['busy'] or 'a timer'} is still pending")
+                time.sleep(0.005)
+            elif left > 0:
+                step = min(left, row["due_ms"] - now_ms) if row["due_ms"] else left
+                self.client.transport.write("POST", f"/v1/time/skip?duration={step}ms")
+                self._skipped_ms += step
+                left, deadline = left - step, time.monotonic() + REST_SECONDS
+            else:
+                return
 
     def close(self) -> None:
         """Stops the workers and the node, and deletes its data."""

@@ -107,6 +107,8 @@ class Routes(Transport):
 
     def _serve(self, method: str, parts: list[str], query: Entry, body: Any, wait: float) -> Any:
         subject, name, action, message = parts
+        if subject == "events" and "again" in body:
+            raise Error(UNSUPPORTED)
         if subject == "events":
             return emit(self._simulation, {**body, "name": SIGNAL_PREFIX + name})
         if subject == "workflows" and action == "start":

@@ -24,7 +24,6 @@ from ..context import EPOCH
 from ..decoding import RUN_NAME
 from ..definitions import ATTRIBUTE, Definition, Target, declared_last, definition_of
 from ..errors import Blocked, Error, NondeterminismError, StepError
-from ..events import SIGNAL_PREFIX
 from ..execution import Entry, Execution, replay
 from ..handles import NO_VALUE, SignalType
 from ..json_text import TypedText, parse_json
@@ -38,7 +37,7 @@ from ..values import MILLISECOND
 from ..worker import Worker
 from ..writing import to_json
 from .async_steps import run_async
-from .emitting import emit
+from .emitting import emit, start_failure_handler
 from .flow_control import FlowControl
 from .instances import Chunks, Message, State, TestInstance, carried, message_of
 from .routes import Routes
@@ -47,7 +46,6 @@ lazy from ..context import Context
 
 START = datetime.datetime(2030, 1, 1, tzinfo=datetime.timezone.utc)
 EVENTS_MAX = 1_000_000
-FAILURE_LABEL = "clusterd/failure-of"
 
 
 class Simulation:
@@ -280,7 +278,8 @@ class Simulation:
             group = flow and FlowControl.group(definition.name, flow, _with_defaults(definition, arguments["args"]))
             if group and instance.end is None and not instance.cancel and (option := find(instance, flow, group)):
                 self._refusal = (f"the option {option} of {definition.name} would affect this start, and a simulation "
-                                 "does not apply it; test this with the fixture clusterd_node or clusterd.testing.Node")
+                                 "does not apply it; test this with the fixture clusterd_node or "
+                                 "clusterd.testing.Node, whose advance() skips time")
                 raise Error(self._refusal)
 
         def expire() -> None:
@@ -302,31 +301,6 @@ class Simulation:
         check(self._flow.start)
         self._later(delay_ms, join_queue)
         return instance
-
-    def _trigger(self, name: str, offered: Entry, types: Any, labels: Entry) -> None:
-        """Starts a subscriber or a failure handler, with those of the offered arguments for which it has parameters."""
-        definition = receiver = self._declared.get(name) or declared_last.get(name)
-        if name in self._replaced and (definition is None or definition.kind != "task"):
-            definition = Definition("task", name, lambda **_: None, {"retries": 0})  # Its attempt runs the replacement.
-            receiver = Definition("process", name, self._replaced[name])
-        if definition is None or receiver is None:
-            raise Error(f"the simulation has no function for {name}; pass its worker, or use replace()")
-        names = offered if receiver.is_open else receiver.signature.parameters
-        given = Packed({each: offered[each] for each in offered if each in names}, types if "value" in names else None)
-        instance = self._create(definition, copy.deepcopy(given.members("args")), {"labels": labels})
-        self._shared = True
-        if self.eager and definition.kind == "task":
-            self._eager.append(instance)
-
-    def _start_failure_handler(self, instance: State) -> None:
-        handle: TestInstance[Any] = TestInstance(self, instance)
-        handler, end = instance.execution.definition.settings.get("on_failure"), instance.end or {}
-        has_failed = handle.state == "failed" or (handle.state == "cancelled" and instance.reason)
-        if handler and has_failed and FAILURE_LABEL not in instance.labels:
-            error = f"{end['type']}: {end['error']}\n{end['traceback']}" if "error" in end else instance.reason
-            key = next((key for key, each in self._keys.items() if each is instance), None)
-            offered = dict(instance=instance.id, workflow=handle.name, key=key, args=handle.args, error=error)
-            self._trigger(handler, offered, None, {FAILURE_LABEL: str(instance.id)})
 
     def _begin(self, instance: State, arguments: Any) -> None:
         first_ref = max(instance.operations, default=0) + 1
@@ -406,13 +380,14 @@ class Simulation:
             for signal in () if "misfit" in command else reversed(instance.taken.pop(ref)):
                 if not signal.has_returned and "dropped" not in command:
                     signal.has_returned = True
-                    instance.signals.insert(0, signal)
+                    instance.give_back(signal)
                     self._later(0, functools.partial(self._offer, instance))
         elif op == "cancel":
             instance.open.pop(ref, None)
             if ref in instance.taken:
                 instance.requests.pop(ref, None)
-                instance.signals[:0] = instance.taken.pop(ref)
+                for signal in reversed(instance.taken.pop(ref)):
+                    instance.give_back(signal)
                 instance.journal = [each for each in instance.journal if "seq" not in each or each.get("ref") != ref]
             instance.operations[ref]["cancelled"] = True
             if ref in instance.owned:
@@ -425,7 +400,7 @@ class Simulation:
             instance.operations[ref] = {"type": "operation", "ref": ref, "op": op, "name": name, **kept}
             instance.journal.append(instance.operations[ref])
             if op != "changed":
-                instance.open[ref] = command
+                instance.issue(command)
                 self._perform(instance, command)
 
     def _perform(self, instance: State, command: Entry) -> None:
@@ -442,8 +417,6 @@ class Simulation:
             self._start_child(instance, command)
             return
         if op == "signal":
-            if command.get("name", "").startswith(SIGNAL_PREFIX):
-                instance.listens.append((command["name"], command.get("key")))
             if "timeout_ms" not in command:
                 return
             result, delay = _error("timeout", "no signal arrived"), command["timeout_ms"]
@@ -540,7 +513,7 @@ class Simulation:
         while instance.signals:
             self._signal(instance, instance.signals.pop(0))
         self._notify(instance)
-        self._start_failure_handler(instance)
+        start_failure_handler(self, instance)
         if instance.queue is not None:
             waiting = self._queues[instance.queue]
             waiting.popleft()

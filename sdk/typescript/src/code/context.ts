@@ -4,7 +4,7 @@ import { logLine, type Call } from "../calls.js";
 import { checkOptions, integerIn, nameOf, wholeNumber } from "../definitions.js";
 import type { Arguments, Step, Workflow } from "../definitions.js";
 import { CancelledError, describe, noteBirth } from "../errors.js";
-import { checkEvent, eventMembers, SIGNAL_PREFIX, type Emitted } from "../events.js";
+import { beginning, checkEvent, eventMembers, SIGNAL_PREFIX, type Emitted } from "../events.js";
 import { signalName } from "../message-types.js";
 import type { EventName, EventType, Sent, SignalName, SignalType } from "../message-types.js";
 import { ORIGIN } from "../middleware.js";
@@ -17,6 +17,7 @@ import type {
   AskOptions,
   Child,
   ChildOptions,
+  EventWaitOptions,
   Operation,
   Racer,
   Request,
@@ -373,15 +374,16 @@ export class Context<Args = object> {
   }
 
   /**
-   * Waits for the next event with this name and key. From its first such wait on, the instance keeps those events.
+   * Waits for the oldest event with this name and key that the instance has not had since it was accepted.
    * @returns The value of the event.
-   * @throws TimeoutError after `timeoutMs`, or StepError if the instance had no room to keep an earlier event.
+   * @throws TimeoutError after `timeoutMs`, or StepError if the event has expired.
    */
-  event<T>(event: EventType<T>, options?: SignalWaitOptions<T>): Operation<Json<T>>;
-  event<T = unknown>(name: string, options?: SignalWaitOptions<T>): Operation<T>;
-  event<T>(name: EventName, options: SignalWaitOptions<T> = {}): Operation<T> {
-    checkOptions("ctx.event()", options, ["key", "timeoutMs", "schema"]);
-    return this.signal(SIGNAL_PREFIX + checkEvent(name), options);
+  event<T>(event: EventType<T>, options?: EventWaitOptions<T>): Operation<Json<T>>;
+  event<T = unknown>(name: string, options?: EventWaitOptions<T>): Operation<T>;
+  event<T>(name: EventName, options: EventWaitOptions<T> = {}): Operation<T> {
+    checkOptions("ctx.event()", options, ["key", "timeoutMs", "schema", "since"]);
+    const since = member("since_ms", beginning(this.#durable, wholeNumber("since", options.since?.valueOf())));
+    return this.#receive(SIGNAL_PREFIX + checkEvent(name), options, ({ value }) => value, since);
   }
 
   /**
@@ -416,6 +418,7 @@ export class Context<Args = object> {
     names: string | readonly string[],
     { key, timeoutMs, schema }: SignalWaitOptions<T>,
     give: (received: Received<T>) => Given,
+    since = "",
   ): Operation<Given> {
     const several = Array.isArray(names);
     if (several && (key !== undefined || names.length < 1 || names.length > 64))
@@ -423,7 +426,7 @@ export class Context<Args = object> {
     const name = several ? "" : (names as string);
     const members = several
       ? `,"names":[${names.map((one) => encodeName(one))}]`
-      : `,"name":${encodeName(name)}${member("key", key)}`;
+      : `,"name":${encodeName(name)}${member("key", key)}${since}`;
     const convert = (_: unknown, outcome: Success) => {
       const received = new Received<T>(outcome.name ?? name, outcome, this.#execution);
       return schema || several ? received : give(received);

@@ -79,6 +79,11 @@ export interface SignalWaitOptions<T> {
   schema?: Schema<unknown, T>;
 }
 
+export interface EventWaitOptions<T> extends SignalWaitOptions<T> {
+  /** Ignore the events before this time, such as `ctx.now()`, also in later waits for the same name and key. */
+  since?: Date | number;
+}
+
 export interface SignalBatchOptions<T> {
   /** The batch is full with this many signals, from 1 to 1,000, or with 1 MiB. */
   max: number;

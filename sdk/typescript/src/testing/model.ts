@@ -12,7 +12,7 @@ import { Replayer } from "../code/replayer.js";
 import type { Run } from "../code/run.js";
 import type { WorkflowCode } from "../definitions.js";
 import { ClusterdError, NondeterminismError, type SentCause } from "../errors.js";
-import { SIGNAL_PREFIX } from "../events.js";
+import { keyText } from "../events.js";
 import type { Outbox, Uplink } from "../outbox.js";
 import { messageOf, packedIn, split, unpackText } from "../packed.js";
 import type { Chunk } from "../records.js";
@@ -41,6 +41,7 @@ interface Command {
   type: string;
   traceback: string;
   ms?: number;
+  since_ms?: number;
   until_ms: number;
   timeout_ms?: number;
   retries?: number;
@@ -73,6 +74,10 @@ interface Signal {
   began?: boolean;
   hasMoved?: boolean;
   hasReturned?: boolean;
+  /** Only an event has it. */
+  emittedAt?: number;
+  /** Once the instance has had the event, only these waits can still get it. */
+  audience?: number[];
 }
 
 type Started = { model: Model; existed: boolean };
@@ -117,7 +122,7 @@ export class Model {
   readonly #attempted = new Map<number, string>(); // Open steps that have had an attempt.
   readonly #messages: Message[] = []; // Those that are not in the journal yet.
   readonly #waits = new Map<number, { names: string[]; key: string; max?: number }>();
-  readonly #listens = new Set<string>(); // The name and the key of each event that it has waited for.
+  readonly #beginnings = new Map<string, number>(); // The latest `since` for the name and the key of an event.
   readonly #closed = new Set<string>();
   readonly #taken = new Map<number, Signal[]>();
   readonly #unanswered = new Map<number, Signal>(); // Requests, by the ref of the wait that has taken them.
@@ -180,18 +185,36 @@ export class Model {
   }
 
   signal(name: string, key: unknown, value: Packed, more?: Partial<Signal>): void {
-    this.#arrive({ name, key: encodePlain(key ?? null), value, ...more });
+    this.#arrive({ name, key: keyText(key), value, ...more });
   }
 
-  /** Gives an event to each open wait for it, or else keeps it. Returns the number of those waits. */
-  offerEvent(name: string, given: unknown, value: Packed): number {
-    const key = encodePlain(given ?? null);
-    if (this.state !== "running" || !this.#listens.has(`${name} ${key}`)) return 0;
-    const waits = [...this.#waits.values()].filter((wait) => wait.names[0] === name && wait.key === key);
-    const unserved = Math.max(waits.length - this.#queued(name, key).length, 0);
-    for (let copy = 0; copy < (unserved || 1); copy++) this.#messages.push({ name, key, value });
-    this.world.later(0, () => this.#recordMessage());
-    return unserved;
+  /** Queues an event, and returns the number of open waits that had none to get. */
+  offerEvent(name: string, key: unknown, value: Packed): number {
+    const event = { name, key: keyText(key), value, emittedAt: this.world.now };
+    if (this.state !== "running" || !this.#admits(event)) return 0;
+    const waits = this.#waitsFor(event);
+    const served = waits.length > 0 ? this.#queued(name, event.key).flatMap((one) => this.#waitsFor(one)) : [];
+    this.#messages.push(event);
+    if (waits.length > 0) this.world.later(0, () => this.#recordMessage());
+    return waits.filter((ref) => !served.includes(ref)).length;
+  }
+
+  #admits({ name, key, emittedAt = Infinity }: Signal): boolean {
+    return emittedAt >= (this.#beginnings.get(`${name} ${key}`) ?? 0);
+  }
+
+  #waitsFor({ name, key, audience }: Signal): number[] {
+    const waits = [...this.#waits].filter(([, wait]) => wait.names.includes(name) && wait.key === key);
+    return waits.map(([ref]) => ref).filter((ref) => audience?.includes(ref) ?? true);
+  }
+
+  /** Puts signals at the front of the queue, except the events that the instance has had otherwise. */
+  #giveBack(signals: Signal[]): void {
+    for (const signal of signals.toReversed()) {
+      if (!this.#admits(signal) || this.#taken.values().some((taken) => taken.includes(signal))) continue;
+      delete signal.audience;
+      if (!this.#messages.includes(signal)) this.#messages.unshift(signal);
+    }
   }
 
   /** The signals with this name and key among the first messages. */
@@ -249,8 +272,8 @@ export class Model {
         this.#cancelSeq = this.#seq;
       };
     }
-    for (const [ref, { names, key, max }] of this.#waits) {
-      if (!names.includes(message.name) || message.key !== key) continue;
+    for (const ref of this.#waitsFor(message)) {
+      const { key, max } = this.#waits.get(ref)!;
       const batch = max && this.#queued(message.name, key, index + 1);
       if (batch && batch.length < max) continue;
       if (batch) return () => this.#takeBatch(ref, batch);
@@ -258,6 +281,8 @@ export class Model {
         this.#waits.delete(ref);
         this.#open.delete(ref);
         this.#taken.set(ref, [message]);
+        if (message.emittedAt !== undefined) message.audience = this.#waitsFor(message);
+        if (message.audience?.length) this.#messages.splice(index, 0, message);
         if (message.respond) this.#unanswered.set(ref, message);
         this.#record({
           type: "result",
@@ -447,10 +472,13 @@ export class Model {
     }
   }
 
-  #wait({ ref, name, names = [name], key: given, timeout_ms, batch_max: max }: Command): void {
-    const key = encodePlain(given ?? null);
+  #wait({ ref, name, names = [name], key: given, timeout_ms, batch_max: max, since_ms }: Command): void {
+    const key = keyText(given);
+    if (since_ms && since_ms > (this.#beginnings.get(`${name} ${key}`) ?? 0)) {
+      this.#beginnings.set(`${name} ${key}`, since_ms);
+      for (const event of this.#queued(name, key)) if (!this.#admits(event)) event.audience = this.#waitsFor(event);
+    }
     this.#waits.set(ref, { names, key, max });
-    if (name?.startsWith(SIGNAL_PREFIX)) this.#listens.add(`${name} ${key}`);
     if (timeout_ms === undefined) return;
     const take = (position: number) => this.#waits.has(ref) && this.#takeBatch(ref, this.#queued(name, key, position));
     if (max) return this.#setTimer(timeout_ms, take);
@@ -589,8 +617,9 @@ export class Model {
     this.#open.delete(ref);
     this.#running.delete(ref);
     this.#waits.delete(ref);
-    this.#messages.unshift(...(this.#taken.get(ref) ?? []));
+    const signals = this.#taken.get(ref) ?? [];
     this.#taken.delete(ref);
+    this.#giveBack(signals);
     this.#unanswered.delete(ref);
     this.#stoppedAt = Math.max(this.#stoppedAt, this.#endsAt.get(ref) ?? 0);
     this.#attempted.delete(ref);
@@ -600,8 +629,9 @@ export class Model {
 
   #returnUnread(ref: number): void {
     const signals = this.#taken.get(ref)?.filter(({ hasReturned }) => !hasReturned) ?? [];
-    this.#messages.unshift(...signals.map((signal) => ({ ...signal, hasReturned: true })));
+    for (const signal of signals) signal.hasReturned = true;
     this.#taken.delete(ref);
+    this.#giveBack(signals);
     this.#unanswered.delete(ref);
   }
 

@@ -7,6 +7,7 @@ import { dirname, join, resolve } from "node:path";
 import { Client } from "../client.js";
 import { checks } from "../code/checks.js";
 import type { Codec } from "../coding.js";
+import { wholeNumber } from "../definitions.js";
 import { ClusterdError } from "../errors.js";
 import { checkCall, checkMethods } from "../signatures.js";
 import { attach, detach } from "../surroundings.js";
@@ -14,6 +15,10 @@ import { sleep, steadyNow } from "../timers.js";
 import type { Worker } from "../worker.js";
 
 const START_MS = 60000;
+const REST_MS = 30000;
+// This gives the time of the next timer, and the name of a function or step that a worker has yet to finish.
+const PENDING = `SELECT (SELECT min(due_ms) FROM timer) AS due,
+  (SELECT coalesce(process, 'a step') FROM call_queue WHERE state IN ('active', 'ready')) AS busy`;
 
 export interface TestNode {
   /** A client with every permission. Pass it to `new Worker({ client })`. */
@@ -22,6 +27,12 @@ export interface TestNode {
   readonly dataDir: string;
   /** Declares a worker's functions in this node, and serves them there until `stop`. */
   serve(worker: Worker): Promise<void>;
+  /**
+   * Skips this much of the node's time, from one timer to the next. Before each skip and at the end, it waits until no
+   * function or step runs, so a skip makes no step time out.
+   * @throws ClusterdError if a step has not ended, or has found no worker, within 30 seconds.
+   */
+  advance(ms?: number): Promise<void>;
   /** Ends the node and deletes its data. First stop the workers that `serve` has not started. */
   stop(): Promise<void>;
 }
@@ -53,7 +64,7 @@ export async function startNode(options: { program?: string; args?: string[]; co
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("CLUSTERD_")));
   const args = ["--data-dir", dataDir, "--name", "test", "--listen", "127.0.0.1:0", ...(options.args ?? [])];
   const daemon = spawn(program, args, {
-    env: { ...env, XDG_CONFIG_HOME: directory },
+    env: { ...env, XDG_CONFIG_HOME: directory, CLUSTERD_TEST_CLOCK: "true" },
     stdio: ["ignore", "ignore", "pipe"],
   });
   let log = "";
@@ -77,6 +88,23 @@ export async function startNode(options: { program?: string; args?: string[]; co
       worker,
       worker.serve().catch((error) => console.error("the test's worker has failed:", error)),
     );
+  };
+  let skippedMs = 0;
+  const advance = async (ms = 0) => {
+    let [left, deadline] = [wholeNumber("ms", ms)!, steadyNow() + REST_MS];
+    for (;;) {
+      const { due, busy } = (await client!.sql<{ due: number | null; busy: string | null }>(PENDING))[0]!;
+      const untilDue = (due ?? Infinity) - Math.floor(performance.timeOrigin + steadyNow()) - skippedMs;
+      if (busy || untilDue <= 0) {
+        if (steadyNow() > deadline)
+          throw new ClusterdError(`cannot skip time, because ${busy ?? "a timer"} is still pending`);
+        await sleep(5);
+      } else if (left > 0) {
+        const step = Math.min(left, untilDue);
+        await client!.transport.write({ method: "POST", path: `/v1/time/skip?duration=${step}ms` });
+        [skippedMs, left, deadline] = [skippedMs + step, left - step, steadyNow() + REST_MS];
+      } else return;
+    }
   };
   const stop = async () => {
     for (const [worker, serving] of served) {
@@ -105,7 +133,7 @@ export async function startNode(options: { program?: string; args?: string[]; co
         () => undefined,
       )
     )
-      return (attach(surroundings), checkMethods("node", { client, dataDir, serve, stop }));
+      return (attach(surroundings), checkMethods("node", { client, dataDir, serve, advance, stop }));
   }
   await stop();
   throw new ClusterdError(`the node did not start: ${log}`);

@@ -43,6 +43,7 @@ export class Routes {
   async #respond(method: string, parts: string[], query: Query, body: Body, waits: boolean): Promise<unknown> {
     const [, subject, name = "", action = "", message = ""] = parts;
     const whole = (member: "args" | "value") => packedIn(query[ENVELOPE] ? body : { [member]: body }, member);
+    if (subject === "events" && "again" in body) throw new ClusterdError(UNSUPPORTED_IN_TEST);
     if (subject === "events") return this.world.emit(SIGNAL_PREFIX + name, body);
     if (subject === "workflows" && action === "start")
       return this.#row(this.#start(name, whole("args"), query).model, waits);

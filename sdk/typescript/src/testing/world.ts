@@ -6,11 +6,11 @@ import type { WorkflowCode } from "../definitions.js";
 import { ClusterdError, type StepError } from "../errors.js";
 import { SIGNAL_PREFIX, type Emitted } from "../events.js";
 import { checkLabels, type StartOptions } from "../options.js";
-import { packedIn, split } from "../packed.js";
+import { messageOf, packedIn } from "../packed.js";
 import { loadInspector } from "../runtime.js";
 import { catchStrayErrors } from "../strays.js";
 import type { Surroundings } from "../surroundings.js";
-import { decode, encodePlain, type Packed } from "../values.js";
+import type { Packed } from "../values.js";
 import type { Functions } from "../worker.js";
 import type { TestClusterOptions } from "./cluster.js";
 import { Group, groupOf } from "./flow-control.js";
@@ -149,7 +149,7 @@ export class World {
     if (!option) return;
     this.#refusal =
       `the option ${option} of ${model.workflow} would affect this start, and a TestCluster does not apply it; ` +
-      "test this with startNode()";
+      "test this with startNode(), whose advance() skips time";
     throw new ClusterdError(this.#refusal);
   }
 
@@ -164,7 +164,10 @@ export class World {
     const { id: instance, workflow, failure, cancellation, state } = model;
     const error = failure ? `${failure.type}: ${failure.message}\n${failure.traceback}` : cancellation;
     if (!error || state === "completed" || model.labels.has(FAILURE_LABEL)) return;
-    const args = encodePlain({ instance, workflow, key, args: decode(split(model.args)[0]), error });
+    const { args: given, args_types: types } = messageOf("args", model.args);
+    const [nodes, root] = Array.isArray(types) ? [types, types.length - 1] : [[], types];
+    const args_types = types && [...nodes, { is: "dict", members: { args: root } }];
+    const args = packedIn({ args: { instance, workflow, key, args: given, error }, args_types }, "args");
     this.#trigger(handler, args, { [FAILURE_LABEL]: String(instance) });
   }
 
