@@ -77,7 +77,7 @@ static const char *const texts[STATEMENT_COUNT] = {
 	[STATEMENT_INSTANCE_SET_KEY] = "UPDATE pi_instance SET key = ?2 WHERE id = ?1",
 	/* The events that a failed instance keeps come after its end, and do not count. */
 	[STATEMENT_LAST_EVENT] = "SELECT kind, detail FROM pi_history WHERE instance = ?1 AND kind <> 'signal'"
-				 " ORDER BY seq DESC LIMIT 1",
+				 " AND (kind = 'key_released' OR NOT ?2) ORDER BY seq DESC LIMIT 1",
 	OPERATING_STATEMENTS(CODE_STATEMENT_TEXT)
 	EVENT_STATEMENTS(CODE_STATEMENT_TEXT)
 	CALL_QUEUE_STATEMENTS(CODE_STATEMENT_TEXT)

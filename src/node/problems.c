@@ -107,8 +107,7 @@ static int find_kept_failures(const struct node *node, struct problem_list *list
 static void take_unhandled(void *list, struct slice workflow, uint64_t instance, uint64_t signals)
 {
 	problem_add(list, PROBLEM_SIGNAL_UNHANDLED, workflow,
-	            "workflow %" PRIu64
-	            " has ended without handling a signal that it had accepted; such signals so far: %" PRIu64,
+	            "workflow %" PRIu64 " has not handled a signal that it had accepted; such signals so far: %" PRIu64,
 	            instance, signals)
 		->instance = instance;
 }

@@ -67,6 +67,8 @@ static bool takes_state(const struct instance_action *action, const char *state)
 
 int action_narrow(const struct instance_action *action, struct instance_filter *filter, struct error *error)
 {
+	if (action->request == BODY(RETRY) && filter->waiting != NULL)
+		return 0; /* A blocked instance is still running. */
 	if (filter->state != NULL && !takes_state(action, filter->state))
 		return error_set(error, ERR_INVALID, "a %s workflow cannot be %s", filter->state, action->past);
 	if (filter->state == NULL)

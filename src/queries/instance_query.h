@@ -10,6 +10,13 @@
 #include "base/time.h"
 
 #define INSTANCE_QUERY_COLUMNS "id, key, process, version, state, args, result, error, started_ms, finished_ms"
+/* The last restart of a function is the event that follows its checkpoint's `seq`. Its call has the current arguments. */
+#define INSTANCE_RESTART                                                                                  \
+	"(SELECT h.ref FROM pi_checkpoint AS own CROSS JOIN pi_history AS h ON h.instance = own.instance" \
+	" AND h.seq = own.seq + 1 AND h.kind = 'restarted' WHERE own.instance = pi_instance.id)"
+#define INSTANCE_ROUND_ARGS                                                                                       \
+	"ifnull((SELECT c.args FROM pi_call AS c WHERE c.instance = pi_instance.id AND c.ref = " INSTANCE_RESTART \
+	"), pi_instance.args)"
 
 /* This is simply the column. The form remains because nodes of release 0.11 allow only these texts to a token with a scope. */
 #define INSTANCE_NEWER_COLUMN(name)                                                                                  \

@@ -118,7 +118,8 @@
 /* These are formats, too, and are read in pages: SQL_PAGE completes them. */
 #define SQL_PAGE(order) " " SQL_NUMBER " ORDER BY " order
 #define SQL_TIMELINE_INSTANCE \
-	"SELECT " SQL_LIST_COLUMNS ", CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)" \
+	"SELECT id, key, process, version, state, " INSTANCE_ROUND_ARGS ", result, error, started_ms, finished_ms, " \
+	INSTANCE_WAIT_COLUMNS ", CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)" \
 	" FROM pi_instance WHERE id = " SQL_NUMBER " AND id >"
 #define SQL_WHOLE_CALL_VALUES ", args, result, error"
 #define SQL_SHORT_CALL_VALUES ", substr(" SQL_CALL_ARGS ", 1, 256), substr(result, 1, 256), substr(error, 1, 256)"

@@ -229,6 +229,8 @@ enum {
 	FEATURE_SERIAL_RUNS = 13,  /* The debounced runs of one value do not overlap. */
 	FEATURE_HIDDEN_JOBS = 13,  /* The plan of a change names no job of another namespace. */
 	FEATURE_EVENT_LOG = 13,    /* Events are rows of a log, and a token's pattern can name any of them. */
+	FEATURE_MARKS = 13,        /* An operation stores a mark, by which a replay compares its arguments. */
+	FEATURE_ROUNDS = 13,       /* A retry, a fork and a failure handler continue the round that has failed. */
 	FEATURE_FAILED_TYPES = 13, /* A failure handler gets the types of the failed instance's arguments. */
 };
 

@@ -5,6 +5,7 @@ import datetime
 import os
 import signal
 import subprocess
+import time
 from pathlib import Path
 
 import psycopg
@@ -420,6 +421,18 @@ def test_the_program_of_the_guide_ends_on_sigterm(system):
     until(lambda: process.pid in [each.get("pid") for each in system.client.workers()])
     process.terminate()
     assert process.wait(60) == 0
+
+
+def test_a_deployed_relay_keeps_a_task(system):
+    clusterctl = [os.environ["CLUSTERCTL"], "--data-dir", system.cluster.root / "a"]
+    variables = [f"--env={name}={system.environment[name]}" for name in (*system.server, "PYTHONPATH")]
+    program = [str(Path(each).absolute()) if Path(each).exists() else each for each in system.cluster.program]
+    options = ["--name", "idle", "--count", "0..2", "--idle", "1s", "--no-files", *variables]
+    subprocess.run([*clusterctl, "deploy", *options, "--", *program, "both"], check=True)
+    system.stack.callback(subprocess.run, [*clusterctl, "job", "stop", "idle", "--wait"])
+    time.sleep(4)  # A job without a relay has no task by then.
+    Outbox(system.connection).start("Notes", key="late")
+    assert settled(system) == ["delivered"]
 
 
 def test_a_deployed_worker_relays_with_the_token_of_its_job(system, tmp_path):

@@ -6,7 +6,7 @@ import { z } from "zod";
 process.env.CLUSTERD_DEV = "1";
 const { Worker } = await import("clusterd");
 const { startNode, TestCluster } = await import("clusterd/testing");
-const { until } = await import("./helpers.js");
+const { spawnWorker, until } = await import("./helpers.js");
 
 const SOURCES = {
   clock: () => Date.now(),
@@ -50,4 +50,18 @@ test("under dev", async (t) => {
     if (args.source === "recorded") assert.equal(await node.client.wait(id, { timeoutMs: 60_000 }), "paid");
     else await until(async () => /gives it another (value in the argument 2|(args|value)\.key)/.test(await reason()));
   }
+});
+
+test("a replay outside dev blocks until a forced retry", async (t) => {
+  const node = await startNode();
+  t.after(node.stop);
+  const code = `worker.workflow("Draw", async (ctx) => {
+    await ctx.run("keep", () => 1, { args: [ctx.uuid()] });
+    return ctx.run("draw", () => 2, { args: [Math.random()] });
+  });`;
+  await spawnWorker(t, node, code, { cache: 0 }, { CLUSTERD_DEV: "" }).connected;
+  const id = await node.client.start("Draw", {});
+  await until(async () => /draw.*another value in the argument 1/.test(JSON.stringify(await node.client.waiting(id))));
+  await node.client.retry(id, { force: true });
+  assert.equal(await node.client.wait(id, { timeoutMs: 60_000 }), 2);
 });

@@ -77,7 +77,7 @@ async def ping(ctx: Context) -> Any:
 @worker.workflow
 async def gather(ctx: Context, size: int, fails: bool = False) -> Any:
     batch = ctx.signals("item", max=size)
-    if fails and await ctx.signal("fail"):
+    if fails and await ctx.signal("fail") == ctx.instance:
         raise ValueError("as asked")
     return [len(str(each)) for each in await batch]
 
@@ -127,7 +127,7 @@ def test_a_fork_gets_the_signals_of_an_open_or_unread_batch(client: Client, befo
     instance = client.start(gather, 2, True)
     for _ in range(before):
         client.signal(instance, "item", "a")
-    client.signal(instance, "fail", True)
+    client.signal(instance, "fail", instance)
     until(lambda: client.instance(instance)["state"] == "failed")
     fork = client.fork(instance, from_ref=before % 2 + 1)
     client.signal(fork, "item", "bb")

@@ -13,7 +13,9 @@
 static const char *const checks[] = {
 	(FORKS "SELECT 'fork ' || fork.id || ' differs from its origin ' || origin FROM fork"
                " JOIN pi_instance AS new ON new.id = fork.id JOIN pi_instance AS old ON old.id = origin"
-               " WHERE (new.process, new.args, new.queue) IS NOT (old.process, old.args, old.queue)"),
+               " WHERE (new.process, new.args, new.queue) IS NOT (old.process, ifnull((SELECT c.args"
+               " FROM pi_history AS h JOIN pi_call AS c USING (instance, ref) WHERE instance = origin"
+               " AND h.kind = 'restarted' AND seq < forked ORDER BY seq DESC LIMIT 1), old.args), old.queue)"),
 	/* A function can give a signal back, and its fork has nothing from before its last restart. */
 	(FORKS "SELECT 'fork ' || id || ' does not reuse the result of call ' || old.ref || ' of workflow ' || origin"
                " FROM fork CROSS JOIN pi_history AS h ON h.instance = origin AND h.kind = 'return' AND h.ref < from_ref"

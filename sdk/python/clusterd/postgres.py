@@ -348,9 +348,10 @@ class Database:
                 in_use.clear()
 
     def _relay(self, client: Client, stop: threading.Event, in_use: list[Any]) -> None:
-        turns = itertools.count()
+        turns, has_announced = itertools.count(), False
         while not stop.is_set():
             try:
+                has_announced = has_announced or _announce(client)
                 with self._open_for_relay(in_use) as connection:
                     if _job_of(client):
                         _execute(connection, f"DO $$ BEGIN {LOCK_TABLES} {JOB_COLUMN} END $$")
@@ -441,6 +442,14 @@ def _job_of(client: Client) -> str | None:
 
 def _own_key(client: Client, name: str) -> str:
     return f"clusterd/jobs/{job}/outbox/{name}" if (job := _job_of(client)) else f"outbox/{name}"
+
+
+def _announce(client: Client) -> bool:
+    """Tells the cluster that this build of a worker job relays, so that it always keeps a task."""
+    if build := os.environ.get("CLUSTERD_BUILD"):
+        own = client if _job_of(client) else Client()
+        own.put(_own_key(own, f"builds/{build}"), "")
+    return True
 
 
 def _version(client: Client, key: str) -> int:

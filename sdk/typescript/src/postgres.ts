@@ -297,6 +297,7 @@ export class Database<C extends Connection = Connection> {
     let mustCount = true;
     for (let turn = 0; !signal?.aborted; turn++) {
       try {
+        if (!hasColumn) await announce(client);
         if (!hasColumn && jobOf(client)) await this.#execute(`DO $$ BEGIN ${LOCK_TABLES} ${JOB_COLUMN} END $$`);
         hasColumn = true;
         if (turn % POLLS_PER_CHECK === 0) await this.#checkReceipts(client, []);
@@ -451,6 +452,13 @@ function jobOf(client: RelayClient): string | undefined {
 
 function ownKey(client: RelayClient, name: string): string {
   return jobOf(client) ? `clusterd/jobs/${jobOf(client)}/outbox/${name}` : `outbox/${name}`;
+}
+
+/** Tells the cluster that this build of a worker job relays, so that it always keeps a task. */
+async function announce(client: RelayClient): Promise<void> {
+  if (!process.env.CLUSTERD_BUILD) return;
+  const own = jobOf(client) ? client : new Client();
+  await own.put(ownKey(own, `builds/${process.env.CLUSTERD_BUILD}`), "");
 }
 
 /** The instance that a row names: its id, or "key:" and its key. */

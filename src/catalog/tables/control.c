@@ -14,14 +14,15 @@ int catalog_instance_set_key(struct catalog *catalog, uint64_t id, struct slice 
 	return STATEMENT_RUN(catalog, STATEMENT_INSTANCE_SET_KEY, sql_number(id), sql_name(key));
 }
 
-int catalog_last_event_detail(struct catalog *catalog, uint64_t id, struct slice kind, struct buffer *out)
+int catalog_key_release(struct catalog *catalog, uint64_t id, bool may_be_earlier, struct buffer *out)
 {
 	sqlite3_stmt *statement;
-	int result = STATEMENT_BIND(catalog, STATEMENT_LAST_EVENT, &statement, sql_number(id));
+	int result = STATEMENT_BIND(catalog, STATEMENT_LAST_EVENT, &statement, sql_number(id),
+	                            sql_number(may_be_earlier));
 	if (result != 0)
 		return result;
 	result = statement_row(catalog, statement);
-	if (result == 1 && slice_equal(column_text(statement, 0), kind))
+	if (result == 1 && slice_is(column_text(statement, 0), "key_released"))
 		buffer_append_slice(out, column_text(statement, 1));
 	statement_end(statement);
 	return result < 0 ? result : 0;

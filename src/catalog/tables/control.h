@@ -12,8 +12,8 @@ int catalog_instance_pause(struct catalog *catalog, uint64_t instance, bool paus
 int catalog_instance_drop_key(struct catalog *catalog, uint64_t id);
 /* No other instance may have the key. */
 int catalog_instance_set_key(struct catalog *catalog, uint64_t id, struct slice key);
-/* Appends the detail of an instance's last event, if that is of this kind. */
-int catalog_last_event_detail(struct catalog *catalog, uint64_t id, struct slice kind, struct buffer *out);
+/* Appends the detail of an instance's last event `key_released`. Unless it `may_be_earlier`, only signals may follow it. */
+int catalog_key_release(struct catalog *catalog, uint64_t id, bool may_be_earlier, struct buffer *out);
 /* Deletes a finished instance. Returns 1, or 0 if it is so large that retention has to delete the rest. */
 int catalog_instance_delete(struct catalog *catalog, uint64_t id);
 

@@ -128,7 +128,7 @@ static void get_published(struct exchange *exchange)
 #define AFTER QUERY("after", AS_NUMBER, "The `next` of the previous page", .field = "after")
 #define JOURNAL_SHAPE                                                                                                 \
 	"Journal{entries:[JournalEntry{seq:integer,time_ms:integer,type:string,ref?:integer,op?:string,name?:string," \
-	"cancelled?:boolean,given?:any,draws?:integer,accepts?:any,"                                                  \
+	"cancelled?:boolean,given?:any,draws?:integer,mark?:any,accepts?:any,"                                        \
 	"value?:any,error?:{cause:string,message:string,type?:string,traceback?:string,details?:any,caused_by?:any}," \
 	"args?:any,args_types?:any,types?:any,first_ref?:integer,"                                                    \
 	"seed?:string,request?:integer,traceparent?:string,strict?:boolean}],next:integer,more:boolean,answered:"     \

@@ -11,7 +11,8 @@
 /* The columns of a list with the parameter `brief`, which leaves out large values. */
 #define SHORT(column) "iif(length(" column ") > 2000, NULL, " column ") AS " column
 #define SHORT_VALUES SHORT("args") ", " SHORT("result")
-#define BRIEF_INSTANCE_COLUMNS "id, key, process, version, state, " SHORT_VALUES ", error, started_ms, finished_ms"
+#define BRIEF_INSTANCE_VALUES \
+	"(SELECT " SHORT("args") " FROM (SELECT " INSTANCE_ROUND_ARGS " AS args)) AS args, " SHORT("result")
 #define BRIEF_EVENT_COLUMNS "seq, instance, time_ms, kind, ref, process, " SHORT_VALUES ", error, " SHORT("detail")
 /* The state of a call, with all kinds of waiting as one. */
 #define PROGRESS_COLUMN                                                                                       \
@@ -29,8 +30,8 @@
 	" summary_size FROM (SELECT iif(json_valid(CAST(own.state AS TEXT)), CAST(own.state AS TEXT), '[]') AS"   \
 	" saved FROM pi_checkpoint AS own WHERE own.instance = pi_instance.id AND pi_instance.state = 'failed'))" \
 	" WHERE summary_size > 0)"
-#define TYPES_COLUMNS                           \
-	TYPES_AT("pi_instance.id", "args", "0") \
+#define TYPES_COLUMNS                                                         \
+	TYPES_AT("pi_instance.id", "args", "ifnull(" INSTANCE_RESTART ", 0)") \
 	" AS \"?args_types\", " TYPES_AT("pi_instance.id", "result", "0") " AS \"?types\""
 #define INSTANCE_SHAPE                                                                                   \
 	"Instance{id:integer,key:string?,process:string,version:integer,state:" INSTANCE_STATE_SHAPE     \
@@ -267,10 +268,13 @@ static void signal_with_start(struct exchange *exchange)
 static const char *instance_columns(struct exchange *exchange)
 {
 	struct buffer text = BUFFER_EMPTY;
-	buffer_format(&text, "%s, priority, " INSTANCE_WAIT_COLUMNS ", %s AS parent, %s",
-	              parameter_number(exchange, "brief") ? BRIEF_INSTANCE_COLUMNS : INSTANCE_QUERY_COLUMNS,
-	              PARENT_COLUMN,
-	              INSTANCE_OPTION_COLUMNS ", worker_job || '@' || build AS build, refusal AS not_moved, keep_id");
+	buffer_format(
+		&text,
+		"id, key, process, version, state, %s, error, started_ms, finished_ms, priority, " INSTANCE_WAIT_COLUMNS
+		", %s AS parent, %s",
+		parameter_number(exchange, "brief") ? BRIEF_INSTANCE_VALUES : INSTANCE_ROUND_ARGS " AS args, result",
+		PARENT_COLUMN,
+		INSTANCE_OPTION_COLUMNS ", worker_job || '@' || build AS build, refusal AS not_moved, keep_id");
 	if (!parameter_number(exchange, "brief"))
 		buffer_format(&text, ", %s AS \"$failure\", %s", FAILURE_COLUMN, TYPES_COLUMNS);
 	const char *columns = arena_string(&exchange->arena, buffer_slice(&text));

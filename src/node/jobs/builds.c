@@ -19,6 +19,8 @@ struct known_build {
 	msec ready_since; /* MSEC_NEVER: no task is ready */
 	struct verdict_deadline check_deadline;
 	msec retry_at;
+	bool relays;    /* A task of the build has relayed an outbox. */
+	bool has_slept; /* The build had no task when `relays` was last read. */
 	UT_hash_handle hh;
 };
 
@@ -64,6 +66,24 @@ static bool is_abandoned(const struct node *node, const struct build *build)
 	       !build_has_outside_callers(node->machine, build);
 }
 
+/* No call wakes a build for a row of an outbox, so a relay says in a key that its build needs a task. It may do so at any
+ * time, even while its task is being stopped. */
+static bool relays_outbox(const struct review *review)
+{
+	struct known_build *known = review->known;
+	const struct definition *build = review->build->definition;
+	bool has_tasks = review->child != NULL && review->child->allocations != NULL;
+	if (!known->relays && (has_tasks ? !catalog_committing(review->node->catalog) : !known->has_slept)) {
+		char *key = mem_format("%.*s" JOB_KEYS_PREFIX "%.*s/outbox/builds/%u",
+		                       SLICE_ARGS(name_prefix(build->name)), SLICE_ARGS(name_short(build->name)),
+		                       build->version);
+		known->relays = catalog_key_stat(review->node->catalog, slice_of(key), &(struct catalog_key){}) == 1;
+		mem_free(key);
+	}
+	known->has_slept = !has_tasks;
+	return known->relays;
+}
+
 /* `job scale` sets the least number of tasks, and also the greatest if `count` is not a range. */
 static struct scaling_policy policy_of(const struct review *review, bool on_trial)
 {
@@ -78,6 +98,8 @@ static struct scaling_policy policy_of(const struct review *review, bool on_tria
 	if (review->build->state != BUILD_CURRENT) {
 		policy.min = 0;
 		policy.idle = policy.idle < OLD_IDLE_MS ? policy.idle : OLD_IDLE_MS;
+	} else if (policy.min == 0 && policy.max > 0 && relays_outbox(review)) {
+		policy.min = 1;
 	}
 	if (review->load.crashing && is_abandoned(review->node, review->build))
 		policy.backoff_max = 0;

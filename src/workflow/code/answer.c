@@ -14,6 +14,7 @@
 #define RETRIES_MAX 1000000
 #define CONCURRENCY_MAX 1000000
 #define PRIORITY_MAX 1000
+#define MARK_MAX 2048
 
 const char *const code_op_names[CODE_OP_COUNT + 1] = {
 	"run",   "call",   "sleep",   "signal",    "start",   "send",  "stop",    "identify",
@@ -28,8 +29,9 @@ enum {
 	DETAILS, CAUSED_BY, CLEANUP, INSTANCE_KEY, WORKFLOW, REDELIVER, TRACEPARENT, REQUEST,
 	INTERRUPTIBLE, CONCURRENCY, RATE, LIMIT_BY, LABELS, DEADLINE, DRAWS, NAMES, JITTER, RETRY_AFTER,
 	VALUE_TYPE, KEPT, DROPPED, ACCEPTS, FAILURES, HANDLERS, UNREAD, CAUGHT, TYPES, ARGS_TYPES, OPTIONS,
-	BATCH_MAX, MISFIT, REJECTED, SINCE, MEMBERS
+	BATCH_MAX, MISFIT, REJECTED, SINCE, MARK, MEMBERS
 };
+static_assert(MEMBERS <= 64, "a mask has one bit for each member");
 
 static const char *const member_names[MEMBERS + 1] = {
 	"op", "ref", "name", "output", "value", "args", "key", "ms", "until_ms", "timeout_ms", "delay_ms", "queue",
@@ -38,7 +40,7 @@ static const char *const member_names[MEMBERS + 1] = {
 	"instance_key", "workflow", "redeliver", "traceparent", "request",
 	"interruptible", "concurrency", "rate", "limit_by", "labels", "deadline_ms", "draws", "names",
 	"jitter", "retry_after_ms", "value_type", "kept", "dropped", "accepts", "failures", "handlers", "unread",
-	"caught", "types", "args_types", "options", "batch_max", "misfit", "rejected", "since_ms", NULL,
+	"caught", "types", "args_types", "options", "batch_max", "misfit", "rejected", "since_ms", "mark", NULL,
 };
 
 #define HAS(member) (UINT64_C(1) << (member))
@@ -185,7 +187,7 @@ static int check_shape(uint64_t version, enum code_op op, const struct slice *va
 	if (op == CODE_SIGNAL && member_given(values[NAME]) && names_event(version, values[NAME]))
 		allowed |= HAS(SINCE);
 	if (op < CODE_CHANGED)
-		allowed |= HAS(DRAWS);
+		allowed |= HAS(DRAWS) | HAS(MARK);
 	if (op == CODE_SEND && version < FEATURE_REQUESTS)
 		allowed &= ~HAS(ARGS);
 	int either = 0;
@@ -335,6 +337,10 @@ static int read_values(const struct slice *values, struct code_command *command,
 		command->options = values[OPTIONS];
 	if (member_given(values[ACCEPTS]))
 		command->accepts = values[ACCEPTS];
+	if (member_given(values[MARK]))
+		command->mark = values[MARK];
+	if (command->mark.size > MARK_MAX)
+		return error_set(error, ERR_INVALID, "mark must have at most %d bytes", MARK_MAX);
 	if (member_given(values[TYPES]))
 		command->types = values[TYPES];
 	if (member_given(values[ARGS_TYPES]))
@@ -405,6 +411,8 @@ static int read_command(struct arena *arena, uint64_t version, struct slice json
 	                               .backoff_max_ms = -1,
 	                               .retry = true};
 	memcpy(names, member_names, sizeof names);
+	if (version < FEATURE_MARKS)
+		names[MARK] = NULL;
 	if (version < FEATURE_EVENT_LOG)
 		names[SINCE] = NULL;
 	if (version < FEATURE_SETTLED_ENDS)

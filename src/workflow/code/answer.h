@@ -81,6 +81,7 @@ struct code_command {
 	int64_t batch_max; /* A wait for a batch takes at most this many signals. Other commands have 0. */
 	bool is_misfit;    /* This `unread` reports one signal of a batch that did not fit the wait's type. */
 	int64_t draws;     /* the number of the last random value since the previous operation; 0: none */
+	struct slice mark; /* The worker compares this JSON in a replay. It may be empty. */
 	uint64_t instance;
 	struct slice value_type;   /* of a signal, as text for people; empty: unknown */
 	struct slice accepts;      /* the same as a type in JSON; empty: any */

@@ -238,11 +238,11 @@ static void a_redelivery_that_fails_is_reported(void **state)
 	             "result,signal_unhandled,redelivered");
 }
 
-static void a_dropped_signal_is_reported_at_once_and_again_at_the_end(void **state)
+static void a_dropped_signal_is_reported_at_once(void **state)
 {
 	function_starts(*state);
 	function_answers(*state, "{'op':'signal','ref':1,'name':'add','dropped':true}");
-	assert_unhandled(*state, "1|add", "");
+	assert_unhandled(*state, "1|add", "Main|1");
 	machine_fixture_reload(*state);
 	signals(*state, 1, "add", "null", "0");
 	function_answers(*state, RETURN);
@@ -374,7 +374,7 @@ int main(void)
 		MACHINE_TEST(what_was_not_received_goes_to_a_new_instance_once),
 		MACHINE_TEST(a_signal_that_is_left_over_twice_is_reported),
 		MACHINE_TEST(a_redelivery_that_fails_is_reported),
-		MACHINE_TEST(a_dropped_signal_is_reported_at_once_and_again_at_the_end),
+		MACHINE_TEST(a_dropped_signal_is_reported_at_once),
 		MACHINE_TEST(a_signal_that_was_received_is_not_redelivered),
 		MACHINE_TEST(a_failed_instance_remembers_the_key_that_a_redelivery_took),
 		MACHINE_TEST(a_function_asks_by_key_and_with_a_start),

@@ -36,6 +36,8 @@ static struct text *activation_input(const struct machine *machine, const struct
 	json_write_uint(&json, "until", state->is.until);
 	if (state->token[0] != '\0')
 		json_write_string(&json, "token", state->token);
+	else if (machine->version >= FEATURE_MARKS)
+		json_write_bool(&json, "marks", true);
 	if (machine->version >= FEATURE_SETTLED_ENDS)
 		json_write_uint(&json, "version", machine->version);
 	if (state->is.retried != 0)
@@ -484,6 +486,8 @@ static int restart(struct machine *machine, struct running *running, const struc
 		return end_cancelled(machine, running);
 	if (value_check_size(machine, "the arguments of restart", command->value, &why) != 0)
 		return fail_by_limit(machine, running, &why);
+	if (state->is.is_beside)
+		return code_end_round(machine, running, command->value);
 	for (struct call *call = running->calls; call != NULL && code == 0; call = call->next) {
 		if ((code = child_leave_detached(machine, call)) == 0 && call->state < CALL_DONE &&
 		    call != state->activation)

@@ -489,7 +489,7 @@ static int pass_on_own_key(struct machine *machine, uint64_t child)
 {
 	struct catalog_instance row;
 	int code = catalog_instance_read(machine->catalog, child, &row);
-	return code != 0 || row.key.data == NULL ? code : instance_key_pass_on(machine, child);
+	return code != 0 || row.key.data == NULL ? code : instance_key_pass_on(machine, child, false);
 }
 
 int child_resume(struct machine *machine, struct call *call, const struct code_command *command, bool *ret_done,
@@ -522,7 +522,7 @@ int child_resume(struct machine *machine, struct call *call, const struct code_c
 	if (owned && was_cancelled)
 		return row.key.data != NULL &&
 		                       (machine->version < FEATURE_ORDERED_RETRIES || can_start(machine, command))
-		               ? code_catalog_error(machine, instance_key_pass_on(machine, link.child), error)
+		               ? code_catalog_error(machine, instance_key_pass_on(machine, link.child, false), error)
 		               : 0;
 	*ret_done = true;
 	return code_catalog_error(machine, await_existing(machine, &link), error);

@@ -76,7 +76,7 @@ void code_news_release(struct machine *machine);
 
 /* code_retry.c */
 /* Ends the delay of a blocked instance. Sets `ret_done` if it was one. */
-int code_retry_blocked(struct machine *machine, uint64_t id, bool *ret_done, struct error *error);
+int code_retry_blocked(struct machine *machine, uint64_t id, bool force, bool *ret_done, struct error *error);
 /* Sets the answer if the failed instance cannot be retried. */
 int code_prepare_retry(struct machine *machine, uint64_t id, bool force, struct answer *ret_answer,
                        struct error *error);

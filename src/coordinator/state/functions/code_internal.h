@@ -66,6 +66,8 @@ struct code_numbers {
 	uint64_t held;          /* it has been paused since it began, so no worker has seen it */
 	uint64_t unreadable;    /* version 6: the first call whose last attempt could not decode a value */
 	uint64_t dropped;       /* Counts the signals that it has dropped. Version 11 wrote at most 1. */
+	uint64_t accepted_seq;  /* A forced retry has accepted other arguments for the operations up to here. */
+	uint64_t is_beside;     /* A retry has revived it although a successor has its key. */
 };
 
 struct code_state {
@@ -129,6 +131,8 @@ int code_apply_first_answer(struct machine *machine, struct running *running, co
 /* code_retry.c */
 /* If a cancellation is pending behind a signal at which the function is blocked, drops that signal and continues. */
 int code_drop_signal(struct machine *machine, struct code_state *state, struct error *error);
+/* Ends an instance that runs beside its successor, in place of a restart with these arguments. */
+int code_end_round(struct machine *machine, struct running *running, struct slice args);
 
 /* code_task.c */
 int task_continue(struct machine *machine, struct running *running);
@@ -228,6 +232,10 @@ int operation_begin_in_scope(struct machine *machine, struct call *call, const s
 bool operation_was_denied(const struct machine *machine, const struct catalog_call *row);
 
 /* code_journal.c */
+/* Copies the arguments of the current round into the arena if the function has restarted, and sets `ret_ref` to the
+ * restart, or else to 0. */
+int journal_round_args(struct machine *machine, struct arena *arena, uint64_t id, struct slice *args,
+                       uint32_t *ret_ref);
 /* `ref` is that of the restart which has these arguments, or else 0. */
 int journal_start(struct machine *machine, struct code_state *state, struct slice args, uint32_t ref);
 /* Closes a call with a value that already has its place elsewhere. */

@@ -308,6 +308,18 @@ int journal_raise_cancel(struct machine *machine, struct code_state *state)
 
 /* --- reading --- */
 
+int journal_round_args(struct machine *machine, struct arena *arena, uint64_t id, struct slice *args, uint32_t *ret_ref)
+{
+	struct code_numbers numbers = {0};
+	struct catalog_call restart = {0};
+	int code = machine->version >= FEATURE_ROUNDS ? code_read_numbers(machine, id, &numbers) : 0;
+	if (code == 1 && numbers.first_ref > 1)
+		code = operation_read(machine, arena, id, (uint32_t)numbers.first_ref - 1, &restart);
+	if ((*ret_ref = restart.ref) != 0)
+		*args = restart.args;
+	return code < 0 ? code : 0;
+}
+
 struct page {
 	uint64_t id;
 	struct slice prefix; /* This is the prefix of the instance's namespace. */
@@ -357,6 +369,19 @@ static void write_given(struct json_writer *json, const struct catalog_journal_r
 	json_end_object(json);
 }
 
+/* Writes what a trial or a replay compares besides the kind and the name of an operation. */
+static void write_compared(struct page *page, const struct catalog_journal_row *row)
+{
+	struct slice mark;
+	bool has_mark = row->detail.size != 0 && json_member(row->detail, SLICE("mark"), &mark);
+	if (has_mark)
+		json_write_raw(&page->json, "mark", row->seq > page->numbers.accepted_seq ? mark : SLICE("null"));
+	if (page->for_trial)
+		copy_member(&page->json, row->detail, "draws");
+	if (page->for_trial || has_mark)
+		write_given(&page->json, row);
+}
+
 static bool add_row(void *context, const struct catalog_journal_row *row)
 {
 	struct page *page = context;
@@ -389,10 +414,7 @@ static bool add_row(void *context, const struct catalog_journal_row *row)
 			copy_member(&page->json, row->detail, "accepts");
 			copy_member(&page->json, row->detail, "batch_max");
 		}
-		if (page->for_trial) {
-			copy_member(&page->json, row->detail, "draws");
-			write_given(&page->json, row);
-		}
+		write_compared(page, row);
 		json_end_object(&page->json);
 	} else if (!cancelled && !is_superseded) { /* A cancelled wait has given its signal back. */
 		write_outcome(&page->json, row->seq, recorded_time(row), row->ref, slice_is(row->event, "call_failed"),
@@ -448,7 +470,7 @@ static int read_page(struct machine *machine, uint64_t id, uint64_t after, bool 
 	} else if (after < page.numbers.start_seq) {
 		page.next = page.numbers.start_seq - 1;
 	}
-	code = catalog_journal(machine->catalog, id, page.next, for_trial, add_row, &page);
+	code = catalog_journal(machine->catalog, id, page.next, true, add_row, &page);
 	json_end_array(&page.json);
 	json_write_uint(&page.json, "next", page.next);
 	json_write_bool(&page.json, "more", page.more);

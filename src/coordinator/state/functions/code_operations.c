@@ -326,6 +326,8 @@ int operation_open(struct machine *machine, struct running *running, const struc
 		json_write_int(&detail, "since_ms", command->since_ms);
 	if (command->draws != 0)
 		json_write_int(&detail, "draws", command->draws);
+	if (command->mark.size != 0)
+		json_write_raw(&detail, "mark", command->mark);
 	json_end_object(&detail);
 	return code != 0 ? code : history(machine, running->id, "call", command->ref, buffer_slice(detail.out));
 }

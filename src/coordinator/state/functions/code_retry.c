@@ -5,17 +5,26 @@
 
 #include "base/json.h"
 #include "base/json_reader.h"
+#include "base/utf8.h"
 #include "catalog/tables/code.h"
 #include "coordinator/state/instances/chunks.h"
+#include "coordinator/state/instances/control.h"
+#include "coordinator/state/instances/instance_keys.h"
 #include "coordinator/state/instances/listeners.h"
 
 #include <inttypes.h>
 
-int code_retry_blocked(struct machine *machine, uint64_t id, bool *ret_done, struct error *error)
+constexpr size_t ARGUMENTS_SHOWN_MAX = 4096;
+
+int code_retry_blocked(struct machine *machine, uint64_t id, bool force, bool *ret_done, struct error *error)
 {
 	struct running *running = NULL;
 	int code = machine->version >= FEATURE_CODE_WORKFLOWS ? machine_load(machine, id, &running, error) : 0;
 	*ret_done = code == 0 && running != NULL && running->code != NULL && running->code->obstacle != NULL;
+	if (*ret_done && force && machine->version >= FEATURE_MARKS) {
+		running->code->is.accepted_seq = machine->history_seq;
+		code_dirty(machine, running->code);
+	}
 	if (!*ret_done || running->code->activation->state != CALL_BACKOFF)
 		return code;
 	struct call *activation = running->code->activation;
@@ -314,6 +323,55 @@ int code_drop_signal(struct machine *machine, struct code_state *state, struct e
 	return code_catalog_error(machine, code != 0 ? code : code_continue(machine, state->owner), error);
 }
 
+/* The retry has taken the key back, unless it runs beside a successor. */
+static int note_successor(struct machine *machine, struct code_state *state)
+{
+	struct buffer key = BUFFER_EMPTY;
+	uint64_t holder;
+	int code = machine->version >= FEATURE_ROUNDS ? instance_key_find_lost(machine, state->owner->id, &key, &holder)
+	                                              : 0;
+	state->is.is_beside = key.size != 0;
+	buffer_finish(&key);
+	return code;
+}
+
+/* The cluster has added the defaults to the arguments of a start, but not to those of a restart. */
+static struct slice with_defaults(struct machine *machine, const struct running *running, struct slice args,
+                                  struct buffer *out)
+{
+	const struct code_command start = {.name = running->workflow->name, .value = args};
+	struct error ignored;
+	return operation_resolve(machine, &start, DEFINITION_WORKFLOW, out, &ignored) != NULL ? buffer_slice(out)
+	                                                                                      : args;
+}
+
+int code_end_round(struct machine *machine, struct running *running, struct slice args)
+{
+	struct arena arena = {0};
+	struct buffer old = BUFFER_EMPTY, new = BUFFER_EMPTY, why = BUFFER_EMPTY;
+	struct slice own = text_slice(running->args);
+	uint32_t ref;
+	int code = journal_round_args(machine, &arena, running->id, &own, &ref);
+	if (code == 0 &&
+	    same_value(with_defaults(machine, running, own, &old), with_defaults(machine, running, args, &new))) {
+		code = running_finish(machine, running, "completed", "result", text_create(SLICE("null")), NULL);
+	} else if (code == 0) {
+		running->code->is.settled = machine->history_seq;
+		running->code->is.compensated = false;
+		buffer_format(
+			&why,
+			"the round has finished, but it restarts with other arguments, which the workflow that has "
+			"its key would not get; retry it when that workflow has ended. The arguments are %.*s",
+			SLICE_ARGS(utf8_cut(args, ARGUMENTS_SHOWN_MAX)));
+		code = running_finish(machine, running, "failed", "failed", NULL, text_create(buffer_slice(&why)));
+	}
+	buffer_finish(&why);
+	buffer_finish(&new);
+	buffer_finish(&old);
+	arena_finish(&arena);
+	return code;
+}
+
 int code_resume(struct machine *machine, struct running *running, struct error *error)
 {
 	struct buffer refs = BUFFER_EMPTY, failures = BUFFER_EMPTY;
@@ -328,7 +386,9 @@ int code_resume(struct machine *machine, struct running *running, struct error *
 	if (running->build != NULL) /* Its own build may fail again before it receives the queued signals. */
 		state->is.forced_seq = machine->history_seq;
 	code_dirty(machine, state);
-	code = list_reopened(machine, running->id, &state->is, &failures, &refs);
+	code = note_successor(machine, state);
+	if (code == 0)
+		code = list_reopened(machine, running->id, &state->is, &failures, &refs);
 	if (code == 0)
 		code = catalog_failures_forget(machine->catalog, running->id, last_settled(&state->is),
 		                               buffer_slice(&failures));

@@ -75,14 +75,14 @@ static const struct definition *resolve(struct machine *machine, struct slice na
 
 /* Appends the types of the handler's arguments, of which only `args` has any. The types of the failed instance are the name
  * of an encoding, or a list of nodes whose last one is the root (docs/reference/value-types.md). */
-static int describe_types(struct machine *machine, uint64_t failed, struct slice args, struct buffer *out)
+static int describe_types(struct machine *machine, struct value_place failed, struct slice args, struct buffer *out)
 {
 	struct buffer stored = BUFFER_EMPTY;
 	struct slice given;
 	if (machine->version < FEATURE_FAILED_TYPES || !json_member(args, SLICE("args"), &given) ||
 	    json_kind(given) == JSON_NULL)
 		return 0;
-	int code = catalog_types_read(machine->catalog, (struct value_place){failed, VALUE_ARGS, 0}, &stored);
+	int code = catalog_types_read(machine->catalog, failed, &stored);
 	struct slice types = stored.size != 0 ? json_trim(buffer_slice(&stored)) : SLICE("null");
 	if (json_kind(types) == JSON_STRING)
 		buffer_format(out, "[{\"is\":\"dict\",\"members\":{\"args\":%.*s}}]", SLICE_ARGS(types));
@@ -93,7 +93,7 @@ static int describe_types(struct machine *machine, uint64_t failed, struct slice
 	return code;
 }
 
-static int start_for(struct machine *machine, const struct catalog_instance *row)
+static int start_for(struct machine *machine, const struct catalog_instance *row, uint32_t restart)
 {
 	struct arena arena = {0};
 	struct buffer args = BUFFER_EMPTY, labels = BUFFER_EMPTY, types = BUFFER_EMPTY;
@@ -108,7 +108,8 @@ static int start_for(struct machine *machine, const struct catalog_instance *row
 	};
 	origin.args = buffer_slice(&args);
 	int code = origin.workflow != NULL
-	                   ? describe_types(machine, row->id, origin.args, &types)
+	                   ? describe_types(machine, (struct value_place){row->id, VALUE_ARGS, restart}, origin.args,
+	                                    &types)
 	                   : history(machine, row->id, "child_warning", 0,
 	                             SLICE("{\"message\":\"no version of the failure handler accepts this failure\"}"));
 	origin.args_types = buffer_slice(&types);
@@ -129,9 +130,17 @@ static int start_handler(struct machine *machine, uint64_t id, struct error *err
 	int code = catalog_labels(machine->catalog, id, &machine->scratch);
 	if (code > 0 && json_member(buffer_slice(&machine->scratch), SLICE(FAILURE_LABEL), &unused))
 		return 0;
-	if (code >= 0)
+	struct arena arena = {0};
+	struct slice args = SLICE("");
+	uint32_t restart = 0;
+	if (code >= 0 && (code = journal_round_args(machine, &arena, id, &args, &restart)) == 0)
 		code = catalog_instance_read(machine->catalog, id, &row);
-	return code_catalog_error(machine, code != 0 ? code : start_for(machine, &row), error);
+	if (restart != 0)
+		row.args = args;
+	if (code == 0)
+		code = start_for(machine, &row, restart);
+	arena_finish(&arena);
+	return code_catalog_error(machine, code, error);
 }
 
 void failure_handler_request(struct machine *machine, const struct running *running)

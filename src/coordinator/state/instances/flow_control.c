@@ -50,7 +50,7 @@ int flow_debounce(struct machine *machine, struct running *holder, const struct 
 
 int flow_take_key(struct machine *machine, const struct instance_origin *origin, uint64_t previous)
 {
-	int code = instance_key_pass_on(machine, previous);
+	int code = instance_key_pass_on(machine, previous, origin->has_signal);
 	if (code != 0 || origin->debounce == 0 || !debounces_are_serial(machine))
 		return code;
 	return catalog_replaced_put(machine->catalog, previous, machine->next_instance);

@@ -53,7 +53,7 @@ static int read_origin(struct fork *fork, uint64_t id)
 	struct slice *texts[] = {&row->key, &row->process, &row->state, &row->args, &row->limits, &row->queue};
 	for (size_t i = 0; i < sizeof texts / sizeof texts[0] && code == 0; i++)
 		*texts[i] = keep(fork, *texts[i]);
-	return code;
+	return code != 0 ? code : journal_round_args(fork->machine, &fork->arena, id, &row->args, &fork->restart);
 }
 
 static int check_not_forked(struct fork *fork)
@@ -167,16 +167,18 @@ int fork_read_calls(struct fork *fork, uint32_t first)
 
 /* --- results that may have been undone --- */
 
-/* Timers, signals and the values that an SDK records have no effect that could be undone. */
+bool fork_has_effect(struct slice kind, struct slice name)
+{
+	const struct slice own = SLICE("clusterd:");
+	bool of_sdk = name.size >= own.size && memcmp(name.data, own.data, own.size) == 0;
+	bool passive = slice_is(kind, "sleep") || slice_is(kind, "signal") || slice_is(kind, "changed") ||
+	               slice_is(kind, "identify") || slice_is(kind, "await") || slice_is(kind, "restart");
+	return !passive && !of_sdk;
+}
+
 static bool had_effect(const struct fork_call *call)
 {
-	const struct catalog_call *row = &call->row;
-	const struct slice own = SLICE("clusterd:");
-	bool of_sdk = row->process.size >= own.size && memcmp(row->process.data, own.data, own.size) == 0;
-	bool passive = slice_is(row->kind, "sleep") || slice_is(row->kind, "signal") ||
-	               slice_is(row->kind, "changed") || slice_is(row->kind, "identify") ||
-	               slice_is(row->kind, "await") || slice_is(row->kind, "restart");
-	return call->reused && slice_is(row->state, "done") && !passive && !of_sdk;
+	return call->reused && slice_is(call->row.state, "done") && fork_has_effect(call->row.kind, call->row.process);
 }
 
 static void list_effects(const struct fork *fork, struct buffer *out)
@@ -299,10 +301,11 @@ static int release_keys(struct fork *fork)
 	for (size_t at = 0; at < ids.size && code == 0; at += sizeof(uint64_t)) {
 		uint64_t id;
 		memcpy(&id, ids.data + at, sizeof id);
-		code = instance_key_pass_on(fork->machine, id);
+		code = instance_key_pass_on(fork->machine, id, false);
 	}
 	buffer_finish(&ids);
-	return code == 0 && fork->origin.key.data != NULL ? instance_key_pass_on(fork->machine, fork->origin.id) : code;
+	return code == 0 && fork->origin.key.data != NULL ? instance_key_pass_on(fork->machine, fork->origin.id, false)
+	                                                  : code;
 }
 
 static int insert(struct fork *fork, struct slice args, struct running **ret_running)
@@ -333,7 +336,8 @@ static int insert(struct fork *fork, struct slice args, struct running **ret_run
 		code = instance_insert(machine, &origin, ret_running);
 	buffer_finish(&labels);
 	if (code == 0)
-		code = types_copy(machine, (struct value_place){old->id, VALUE_ARGS, 0}, *ret_running, VALUE_ARGS, 0);
+		code = types_copy(machine, (struct value_place){old->id, VALUE_ARGS, fork->restart}, *ret_running,
+		                  VALUE_ARGS, 0);
 	if (code == 0)
 		code = catalog_fork_put(machine->catalog, (*ret_running)->id, old->id);
 	if (code == 0)
@@ -377,7 +381,7 @@ static int create(struct fork *fork, struct slice args, struct buffer *warning, 
 	if (code == 0)
 		code = events_fork(machine, fork->origin.id, fork->from, running);
 	if (code == 0 && has_given_up(&fork->origin))
-		code = unhandled_pass_on(machine, fork->origin.id, fork->from, running, error);
+		code = unhandled_pass_on(machine, fork->origin.id, buffer_slice(&fork->waits), running, error);
 	if (code != 0)
 		return code_catalog_error(machine, code, error);
 	running->knows_reuse = running->has_no_keys = false; /* Both follow from its origin. */
@@ -436,10 +440,13 @@ int apply_fork(struct machine *machine, const Log__Entry *command, struct answer
 		code = code_catalog_error(machine, check_rerun(&fork, buffer_slice(&args)), error);
 	if (code == 0 && !is_refused(&fork) && fork.from != 0)
 		code = plan(&fork, command->fork->force, &warning, error);
+	if (code == 0 && !is_refused(&fork) && fork.workflow->duties != NULL && has_given_up(&fork.origin))
+		code = code_catalog_error(machine, fork_plan_signals(&fork, command->fork->force), error);
 	if (code == 0 && !is_refused(&fork))
 		code = create(&fork, buffer_slice(&args), &warning, error);
 	buffer_finish(&warning);
 	buffer_finish(&args);
+	buffer_finish(&fork.waits);
 	arena_finish(&fork.arena);
 	return code;
 }

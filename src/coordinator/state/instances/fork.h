@@ -35,6 +35,8 @@ struct fork {
 	const struct definition *workflow;
 	struct instance_limits limits;
 	uint32_t first, from;
+	uint32_t restart;           /* The arguments of the origin come from this operation, unless it is 0. */
+	struct buffer waits;        /* The fork gets the signals of these waits again. Each is a uint32_t. */
 	struct fork_call *calls;    /* those of the origin from `first` up to and including `from` */
 	bool compensated;           /* its function has said so, or it has handled its failure */
 	uint64_t from_seq;          /* of a function: the position of the operation `from` in its journal */
@@ -51,6 +53,8 @@ static inline struct fork_call *fork_call(const struct fork *fork, uint32_t ref)
 
 /* fork.c */
 int fork_read_calls(struct fork *fork, uint32_t first);
+/* Timers, signals and the values that an SDK records have no effect that could be undone or repeated. */
+bool fork_has_effect(struct slice kind, struct slice name);
 /* Returns false, and refuses the fork, if it would copy too much with these bytes. */
 bool fork_count_bytes(struct fork *fork, size_t bytes);
 /* Writes a call of the new instance. Unless it is `reused`, it loses its outcome, and is opened when the fork begins. */
@@ -60,6 +64,8 @@ int fork_write_call(struct fork *fork, const struct running *running, struct cat
 int fork_plan_flow(struct fork *fork, struct error *error);
 int fork_copy_flow(struct fork *fork, struct running *running);
 int fork_plan_function(struct fork *fork);
+/* Lists the `waits`. Without `force`, it refuses a fork that would handle their signals twice. */
+int fork_plan_signals(struct fork *fork, bool force);
 int fork_copy_function(struct fork *fork, struct running *running);
 /* After the copy: the position in the fork's journal for one in the origin's, or 0 if that is before its last restart. */
 uint64_t fork_function_seq(const struct fork *fork, uint64_t seq);

@@ -6,6 +6,7 @@
 #include "coordinator/state/instances/fork.h"
 
 #include "base/json.h"
+#include "base/json_reader.h"
 #include "base/json_writer.h"
 #include "catalog/tables/code.h"
 #include "catalog/tables/forks.h"
@@ -118,6 +119,58 @@ int fork_plan_function(struct fork *fork)
 		                             " was cancelled before operation %u; fork it from an earlier operation",
 		                             fork->origin.id, fork->from);
 	return code;
+}
+
+struct signal_plan {
+	struct fork *fork;
+	bool force;
+};
+
+static bool note_outcome(void *context, const struct catalog_journal_row *row)
+{
+	struct signal_plan *plan = context;
+	struct fork *fork = plan->fork;
+	if (!slice_is(row->event, "return") || row->ref < fork->from || !slice_is(row->state, "done"))
+		return true;
+	bool is_empty = json_get_bool(row->detail, "batch")
+	                        ? json_count(row->value) == 0
+	                        : row->name.size == 0 && json_kind(json_get(row->detail, "name")) != JSON_STRING;
+	if (slice_is(row->kind, "signal") && !is_empty)
+		buffer_append(&fork->waits, &row->ref, sizeof row->ref);
+	if (!plan->force && fork->waits.size != 0 && fork_has_effect(row->kind, row->name))
+		*fork->answer = answer_error(ERR_CONFLICT,
+		                             "a fork of workflow %" PRIu64
+		                             " would get its signals again, and repeat operation %u (%.*s), which has "
+		                             "succeeded after one of them; use `retry`, or `fork --from` a later "
+		                             "operation, or --force to repeat it",
+		                             fork->origin.id, row->ref, SLICE_ARGS(row->name));
+	return fork->answer->code == 0;
+}
+
+/* State machine 12 passed on only the signals that the function had not read. */
+static int list_unread(struct fork *fork)
+{
+	struct buffer refs = BUFFER_EMPTY;
+	int code = code_read_refs(fork->machine, fork->origin.id, "unread", &refs);
+	JSON_EACH (item, buffer_slice(&refs)) {
+		uint32_t ref = (uint32_t)json_number(item);
+		if (ref >= fork->from)
+			buffer_append(&fork->waits, &ref, sizeof ref);
+	}
+	buffer_finish(&refs);
+	return code;
+}
+
+int fork_plan_signals(struct fork *fork, bool force)
+{
+	struct code_numbers numbers;
+	if (fork->machine->version < FEATURE_ROUNDS)
+		return list_unread(fork);
+	int code = slice_is(fork->origin.state, "failed") ? code_read_numbers(fork->machine, fork->origin.id, &numbers)
+	                                                  : 0;
+	return code != 1 ? code
+	                 : catalog_journal(fork->machine->catalog, fork->origin.id, numbers.start_seq, false,
+	                                   note_outcome, &(struct signal_plan){fork, force});
 }
 
 /* The fork never owns a child of its origin. It awaits one that goes on without its parent, and otherwise starts its own. */

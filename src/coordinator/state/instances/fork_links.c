@@ -30,30 +30,41 @@ static uint64_t linked_instance(struct slice value)
 	return 0;
 }
 
-struct text *fork_warn_of_links(const struct fork *fork, uint64_t id)
+/* `value` is the result of an operation, or the arguments of a restart. */
+static struct text *warn_of_link(const struct fork *fork, uint64_t id, uint32_t ref, struct slice name,
+                                 struct slice value)
 {
 	struct buffer *text = &fork->machine->scratch;
-	if (fork->machine->version < FEATURE_LINK_OWNERS || fork->from == 0)
+	uint64_t instance = linked_instance(value);
+	if (instance == 0)
 		return NULL;
-	for (uint32_t ref = fork->first; ref < fork->from; ref++) {
+	buffer_clear(text);
+	buffer_format(text,
+	              "the fork reuses a link from operation %u (%.*s), which leads to workflow %" PRIu64
+	              " and not to the fork; if the fork needs a link of its own, terminate workflow %" PRIu64 " and ",
+	              ref, SLICE_ARGS(utf8_cut(name, 40)), instance, id);
+	if (ref == fork->restart)
+		buffer_append_string(text, "start a new one");
+	else if (slice_is(fork_call(fork, ref)->row.kind, "restart"))
+		buffer_append_string(text, "fork from the beginning");
+	else
+		buffer_format(text, "fork from operation %u", ref);
+	return text_create(buffer_slice(text));
+}
+
+struct text *fork_warn_of_links(const struct fork *fork, uint64_t id)
+{
+	struct text *text = fork->restart != 0
+	                            ? warn_of_link(fork, id, fork->restart, SLICE("restart"), fork->origin.args)
+	                            : NULL;
+	if (fork->machine->version < FEATURE_LINK_OWNERS)
+		return NULL;
+	for (uint32_t ref = fork->first; ref < fork->from && text == NULL; ref++) {
 		const struct fork_call *call = fork_call(fork, ref);
 		bool is_restart = slice_is(call->row.kind, "restart");
-		if (!is_restart && !call->reused)
-			continue;
-		uint64_t instance = linked_instance(is_restart ? call->row.args : call->row.result);
-		if (instance == 0)
-			continue;
-		buffer_clear(text);
-		buffer_format(text,
-		              "the fork reuses a link from operation %u (%.*s), which leads to workflow %" PRIu64
-		              " and not to the fork; if the fork needs a link of its own, terminate workflow %" PRIu64
-		              " and fork from ",
-		              ref, SLICE_ARGS(utf8_cut(call->row.process, 40)), instance, id);
-		if (is_restart)
-			buffer_append_string(text, "the beginning");
-		else
-			buffer_format(text, "operation %u", ref);
-		return text_create(buffer_slice(text));
+		if (is_restart || call->reused)
+			text = warn_of_link(fork, id, ref, call->row.process,
+			                    is_restart ? call->row.args : call->row.result);
 	}
-	return NULL;
+	return text;
 }

@@ -343,7 +343,7 @@ int instance_retry(struct machine *machine, const Log__Entry *command, bool stay
 	struct retried retried = {.stays = stays};
 	struct running *running = NULL;
 	bool was_blocked;
-	int code = code_retry_blocked(machine, command->retry->instance, &was_blocked, error);
+	int code = code_retry_blocked(machine, command->retry->instance, command->retry->force, &was_blocked, error);
 	if (code == 0 && !was_blocked)
 		code = prepare_retry(machine, command, &retried, ret_answer, error);
 	if (code == 0 && !was_blocked && ret_answer->code == 0 && command->retry->force &&

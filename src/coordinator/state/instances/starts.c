@@ -370,6 +370,7 @@ static struct instance_origin origin_of(const struct machine *machine, const Log
 		.deadline = command->start->deadline_ms,
 		.releases_files = command->start->release_files,
 		.expires = command->start->expires,
+		.has_signal = command->start->signal.len != 0,
 		.reuse = to_slice(command->start->reuse),
 		.due_ms = command->start->delay_ms != 0 ? machine->now + command->start->delay_ms
 	                                                : command->start->at_ms,

@@ -22,6 +22,7 @@ struct instance_origin {
 	msec deadline;            /* a duration; 0: none */
 	bool releases_files;      /* when it completes; since FEATURE_STORED_FILES */
 	bool expires;             /* Retention deletes it even if it fails. */
+	bool has_signal;          /* The start brings a signal or a request. */
 	struct slice reuse;       /* the options of reuse.h; empty: none */
 	msec reuse_since;         /* when they were given, if they are inherited; else 0 */
 	const struct instance_limits

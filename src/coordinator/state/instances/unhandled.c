@@ -6,6 +6,7 @@
 #include "catalog/tables/forks.h"
 #include "coordinator/state/functions/code_events.h"
 #include "coordinator/state/functions/code_internal.h"
+#include "coordinator/state/instances/instance_keys.h"
 #include "coordinator/state/instances/listeners.h"
 #include "coordinator/state/instances/requests.h"
 #include "coordinator/state/instances/signals.h"
@@ -22,6 +23,14 @@ static int note_problem(struct machine *machine, uint64_t instance, struct error
 		machine,
 		catalog_unhandled_put(machine->catalog, instance, machine->version >= FEATURE_SETTLED_ENDS, since, 0),
 		error);
+}
+
+/* Counts one signal of an instance that goes on. */
+static int note_problem_now(struct machine *machine, uint64_t instance, struct error *error)
+{
+	msec since = machine_time_before(machine, machine->now, machine->settings.problem_quiet);
+	return code_catalog_error(machine, catalog_unhandled_put(machine->catalog, instance, true, since, machine->now),
+	                          error);
 }
 
 /* An empty `value` is left out. */
@@ -57,7 +66,10 @@ int signal_unhandled(struct machine *machine, uint64_t instance, struct slice na
 int signal_dropped(struct machine *machine, struct running *running, struct slice name, const char *why)
 {
 	uint64_t *dropped = &running->code->is.dropped;
-	*dropped = machine->version >= FEATURE_SETTLED_ENDS ? *dropped + 1 : 1;
+	if (machine->version >= FEATURE_ROUNDS)
+		code_defer(machine, note_problem_now, running->id);
+	else
+		*dropped = machine->version >= FEATURE_SETTLED_ENDS ? *dropped + 1 : 1;
 	return add_event(machine, running->id, name, why, SLICE(""));
 }
 
@@ -76,8 +88,29 @@ struct visit {
 	struct machine *machine;
 	struct running *running;
 	struct error *error;
-	uint64_t origin; /* of a fork */
+	uint64_t origin; /* Its signals go to `running`. */
 };
+
+static int send_queued(void *context, const struct queued_signal *signal);
+
+/* The cluster redelivers the other signals by repeating their start. */
+static int send_unsettled(void *context, const struct queued_signal *signal)
+{
+	return signal->is_settled ? 0 : send_queued(context, signal);
+}
+
+/* Sets `ret_successor` to the unfinished instance beside which this one has run, or to NULL. */
+static int load_successor(struct machine *machine, const struct running *running, struct running **ret_successor,
+                          struct error *error)
+{
+	struct buffer key = BUFFER_EMPTY;
+	uint64_t id = 0;
+	bool is_beside = running->code != NULL && running->code->is.is_beside;
+	int code = is_beside ? instance_key_find_lost(machine, running->id, &key, &id) : 0;
+	buffer_finish(&key);
+	*ret_successor = NULL;
+	return code != 0 || id == 0 ? code : machine_load(machine, id, ret_successor, error);
+}
 
 static int report_queued(void *context, const struct queued_signal *signal)
 {
@@ -100,8 +133,12 @@ int unhandled_end(struct machine *machine, struct running *running, const char *
 		return 0;
 	/* Nobody has sent the kept events to this instance in particular, so they are not reported. */
 	int code = runs_code(running) ? catalog_listeners_delete(machine->catalog, running->id) : 0;
-	if (code != 0)
+	struct error error; /* Only the catalog can fail here. */
+	struct visit visit = {machine, NULL, &error, running->id};
+	if (code != 0 || (completes && (code = load_successor(machine, running, &visit.running, &error)) != 0))
 		return code;
+	if (visit.running != NULL)
+		return catalog_queued_signals(machine->catalog, running->id, true, send_unsettled, &visit);
 	return catalog_queued_signals(machine->catalog, running->id, completes, report_queued,
 	                              &(struct visit){machine, running, NULL, 0});
 }
@@ -137,11 +174,11 @@ int unhandled_delete(struct machine *machine, uint64_t id)
 	return code;
 }
 
-/* The fork may have another version, which need not take the signal. */
-static int send_to_fork(const struct visit *visit, const struct queued_signal *signal, struct slice types)
+/* The receiver may have another version, which need not take the signal. */
+static int send_again(const struct visit *visit, const struct queued_signal *signal, struct slice types)
 {
 	struct buffer key = BUFFER_EMPTY, value = BUFFER_EMPTY;
-	struct answer ignored = {0};
+	struct answer answer = {0};
 	struct error why;
 	int code;
 	if (signal_accept(visit->machine, visit->running->workflow, signal->name, signal->key, signal->value, &key,
@@ -152,8 +189,13 @@ static int send_to_fork(const struct visit *visit, const struct queued_signal *s
 		                                        .key = to_bytes(buffer_slice(&key)),
 		                                        .value = to_bytes(buffer_slice(&value)),
 		                                        .types = to_bytes(types));
-		code = apply_signal(visit->machine, &command, FROM_CLIENT, &ignored, visit->error);
+		code = apply_signal(visit->machine, &command, FROM_CLIENT, &answer, visit->error);
 	}
+	if (code == 0 && answer.code != 0 && visit->machine->version >= FEATURE_ROUNDS) {
+		code_defer(visit->machine, note_problem_now, visit->running->id);
+		code = add_event(visit->machine, visit->running->id, signal->name, answer.text->data, signal->value);
+	}
+	text_release(answer.text);
 	buffer_finish(&key);
 	buffer_finish(&value);
 	return code;
@@ -165,7 +207,7 @@ static int send_with_types(const struct visit *visit, const struct queued_signal
 	int code = catalog_types_read(visit->machine->catalog, (struct value_place){visit->origin, kind, signal->seq},
 	                              &types);
 	if (code == 0)
-		code = send_to_fork(visit, signal, buffer_slice(&types));
+		code = send_again(visit, signal, buffer_slice(&types));
 	buffer_finish(&types);
 	return code;
 }
@@ -176,13 +218,22 @@ static int send_taken(const struct visit *visit, const struct catalog_call *wait
 	int code = event_was_received(visit->machine, visit->origin, wait->ref);
 	if (code != 0) /* The fork finds that event in the log. */
 		return code < 0 ? code : 0;
+	if (wait->process.size == 0) { /* A wait for several names has put that of its signal first. */
+		struct buffer name = BUFFER_EMPTY;
+		json_unquote(&name, json_at(wait->args, 0));
+		signal.name = buffer_slice(&name);
+		signal.key = SLICE("null");
+		code = send_with_types(visit, &signal, VALUE_RESULT);
+		buffer_finish(&name);
+		return code;
+	}
 	if (wait->batch_max == 0)
 		return send_with_types(visit, &signal, VALUE_RESULT);
 	JSON_EACH (item, wait->result) {
 		struct slice types = SLICE("");
 		json_member(item, SLICE("types"), &types);
 		signal.value = json_get(item, "value");
-		code = code != 0 ? code : send_to_fork(visit, &signal, types);
+		code = code != 0 ? code : send_again(visit, &signal, types);
 	}
 	return code;
 }
@@ -192,32 +243,37 @@ static int send_queued(void *context, const struct queued_signal *signal)
 	return send_with_types(context, signal, VALUE_SIGNAL);
 }
 
-/* The waits before `from` keep their outcomes in the fork. */
-static int send_unread(struct visit *visit, uint64_t origin, uint32_t from)
+/* A signal that its wait has returned is in the queue again, or has gone to a later wait. */
+static int send_if_taken(const struct visit *visit, const struct catalog_call *wait)
 {
-	struct buffer refs = BUFFER_EMPTY;
-	struct arena arena = {0};
-	int code = code_read_refs(visit->machine, origin, "unread", &refs);
-	JSON_EACH (ref, buffer_slice(&refs)) {
-		struct catalog_call row = {0};
-		if (code == 0 && json_number(ref) >= from)
-			code = operation_read(visit->machine, &arena, origin, (uint32_t)json_number(ref), &row);
-		if (code == 0 && slice_is(row.kind, "signal") && slice_is(row.state, "done") && row.process.size != 0)
-			code = send_taken(visit, &row);
-		arena_reset(&arena);
-	}
-	arena_finish(&arena);
-	buffer_finish(&refs);
-	return code;
+	uint64_t returned_by = 0;
+	if (!slice_is(wait->kind, "signal") || !slice_is(wait->state, "done"))
+		return 0;
+	if (visit->machine->version < FEATURE_ROUNDS)
+		return wait->process.size != 0 ? send_taken(visit, wait) : 0;
+	if (wait->process.size == 0 && wait->attempt == 0)
+		return 0;
+	int code = catalog_signal_returned_by(visit->machine->catalog, visit->origin, wait->attempt, &returned_by);
+	return code != 0 || returned_by == wait->ref ? code : send_taken(visit, wait);
 }
 
-int unhandled_pass_on(struct machine *machine, uint64_t origin, uint32_t from, struct running *fork,
+int unhandled_pass_on(struct machine *machine, uint64_t origin, struct slice waits, struct running *fork,
                       struct error *error)
 {
 	struct visit visit = {machine, fork, error, origin};
+	struct arena arena = {0};
+	int code = 0;
 	if (machine->version < FEATURE_SETTLED_ENDS)
 		return 0;
-	int code = runs_code(fork) ? send_unread(&visit, origin, from) : 0;
+	for (size_t at = 0; at < waits.size && code == 0; at += sizeof(uint32_t)) {
+		struct catalog_call row;
+		uint32_t ref;
+		memcpy(&ref, waits.data + at, sizeof ref);
+		if ((code = operation_read(machine, &arena, origin, ref, &row)) == 0)
+			code = send_if_taken(&visit, &row);
+		arena_reset(&arena);
+	}
+	arena_finish(&arena);
 	if (code == 0 && runs_code(fork))
 		code = listeners_take_over(machine, origin, fork);
 	return code != 0 ? code : catalog_queued_signals(machine->catalog, origin, false, send_queued, &visit);

@@ -1,7 +1,7 @@
 /* What becomes of the signals that an instance has accepted and no wait has handled. Private to the state machine.
  *
- * Each gets the event `signal_unhandled`, and counts for the problem of that name when its instance completes or is
- * cancelled. A failed instance keeps its queue instead, for a retry or a fork.
+ * Each gets the event `signal_unhandled`, and counts for the problem of that name when a wait drops it, or when its
+ * instance completes or is cancelled. A failed instance keeps its queue instead, for a retry or a fork.
  * The functions return the catalog's code. */
 #ifndef CLUSTERD_COORDINATOR_STATE_UNHANDLED_H
 #define CLUSTERD_COORDINATOR_STATE_UNHANDLED_H
@@ -19,8 +19,8 @@ int signal_not_redelivered(struct machine *machine, const struct catalog_request
 int unhandled_end(struct machine *machine, struct running *running, const char *state);
 /* Call it before an instance is deleted. It counts the signals that a failed one has kept, unless a fork has them. */
 int unhandled_delete(struct machine *machine, uint64_t id);
-/* Sends a new fork the signals that its origin has not read. `from` is the first ref that the fork does not reuse. */
-int unhandled_pass_on(struct machine *machine, uint64_t origin, uint32_t from, struct running *fork,
+/* Sends a new fork the signals of these waits of its origin, each a uint32_t, and then the queued signals. */
+int unhandled_pass_on(struct machine *machine, uint64_t origin, struct slice waits, struct running *fork,
                       struct error *error);
 
 #endif
