@@ -276,6 +276,7 @@ class OneNode(CodeTest):
         self.assertEqual(worker.turn(), [(3, 3)])
         self.assertEqual(worker.turn(op("fail", error="x", compensated=True)), [(2, 2)])
         self.assertIn("may have undone its work", self.node.request("POST", f"{path}/retry").json["detail"])
+        self.assertIn("because it has failed", self.node.request("POST", f"{path}/signals/s", "3").json["detail"])
 
     def test_calls_of_steps(self) -> None:
         old = {"name": "Mail", "parameters": [{"name": "to", "type": "text"}], "result": "text"}

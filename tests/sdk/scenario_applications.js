@@ -82,7 +82,7 @@ const hook = worker.workflow("Hook", async (_, { request }) => request.body);
 const fragile = worker.workflow("Fragile", async (ctx) => {
   ctx.label("stage", "begun");
   const madeBy = await ctx.run("make", (call) => call.instance);
-  if (!(await ctx.signal("go"))) throw new NonRetryableError("the printer is on fire");
+  if ((await ctx.signal("go")).includes(ctx.instance)) throw new NonRetryableError("the printer is on fire");
   return madeBy;
 });
 
@@ -148,12 +148,11 @@ export const programs = {
     await until(
       async () => (await client.count({ labels: { ...labels, stage: "begun" }, waiting: "signal:go" })) === 3,
     );
-    const { done } = await client.bulk("signal", { labels }, { signal: { name: "go", value: false } });
+    const { done } = await client.bulk("signal", { labels }, { signal: { name: "go", value: old } });
     await until(async () => (await collect(client.list({ workflow: "Fragile", error: "on fire" }))).length === 3);
     const resumed = await client.fork(old[0], { fromRef: 2, force: true });
     let pages = 0;
     const { forks } = await client.bulk("fork", { labels, error: "on fire" }, { progress: () => pages++ });
-    for (const id of [resumed, ...Object.values(forks)]) await client.signal(id, "go", true);
     await client.setQueue("printers/*", null);
     return [
       queues,

@@ -119,10 +119,10 @@ async def hook(ctx: clusterd.Context, request: Any) -> Any:
 
 @worker.workflow
 async def fragile(ctx: clusterd.Context) -> Any:
-    """Returns a value that each run of its first step makes anew, unless the signal "go" is false."""
+    """Returns a value that each run of its first step makes anew, unless the signal "go" lists its id."""
     ctx.label("stage", "begun")
     made_by = await ctx.run("make", lambda: clusterd.current_call().instance)
-    if not await ctx.signal("go"):
+    if ctx.instance in await ctx.signal("go"):
         raise clusterd.NonRetryableError("the printer is on fire")
     return made_by
 
@@ -188,13 +188,11 @@ def many() -> Any:
     queues = client.queues()
     old = [client.start(fragile, labels=labels, queue="printers/a") for _ in range(3)]
     until(lambda: client.count(labels={**labels, "stage": "begun"}, waiting="signal:go") == 3)
-    signalled = client.bulk("signal", labels=labels, signal=clusterd.Signal("go", False)).done == old
+    signalled = client.bulk("signal", labels=labels, signal=clusterd.Signal("go", old)).done == old
     until(lambda: len(list(client.instances(workflow="Fragile", error="on fire"))) == 3)
     resumed = client.fork(old[0], from_ref=2, force=True)
     pages: list[Any] = []
     forks = client.bulk("fork", labels=labels, error="on fire", progress=pages.append).forks
-    for instance in resumed, *forks.values():
-        client.signal(instance, "go", True)
     client.set_queue("printers/*", None)
     return [
         queues, client.queues(), signalled, client.wait(resumed) == old[0], list(forks) == old[1:], len(pages) > 0,

@@ -339,10 +339,18 @@ void request_signal_instance(const struct request *request, uint64_t id)
 	struct buffer key = BUFFER_EMPTY;
 	struct buffer value = BUFFER_EMPTY;
 	struct running *running;
+	struct catalog_instance row;
 	struct error error;
 	if (!load_instance(request->node, id, &running))
 		return;
-	if (running == NULL) {
+	if (running == NULL && catalog_instance_read(request->node->catalog, id, &row) == 0 &&
+	    slice_is(row.state, "failed")) {
+		request_refuse(request, ERR_CONFLICT,
+		               "workflow %" PRIu64
+		               " is not running, because it has failed; retry it and send the signal "
+		               "again, or delete it, so that no retry continues it without the signal",
+		               id);
+	} else if (running == NULL) {
 		request_refuse(request, ERR_CONFLICT, "workflow %" PRIu64 " does not exist or is not running", id);
 	} else if (value_types_check(to_slice(body->types), &error) != 0) {
 		request_refuse(request, error.code, "%s", error.text);
