@@ -41,4 +41,5 @@ def record(sdk, value, hint=Any):
     """Encodes the result of a run. Returns the text, and the call."""
     definition, call = types.SimpleNamespace(scope={}), types.SimpleNamespace()
     execution = types.SimpleNamespace(users=[], definition=definition, is_new_warning=bool)
-    return sdk.activations.prepare_run(execution, types.SimpleNamespace(hint=hint, name="run"), call)(value), call
+    operation = types.SimpleNamespace(hint=hint, name="run", capture=types.SimpleNamespace(containers=()))
+    return sdk.activations.prepare_run(execution, operation, call)(value), call
