@@ -62,7 +62,11 @@ async def index_note(ctx: clusterd.Context, note: str, text: str) -> None:
 @app.post("/webhooks/payments", status_code=202)
 def receive_payment(payment: Payment) -> None:
     """The provider may deliver a payment twice. A real application first verifies the provider's signature."""
-    client.emit(paid, payment, key=payment.order, idempotency_key=payment.id)
+    try:
+        client.emit(paid, payment, key=payment.order, idempotency_key=payment.id)
+    except clusterd.APIError as error:
+        if error.code != "idempotency_conflict":  # The first delivery counts, even if a later one has another body.
+            raise
 
 
 @app.put("/reminders/{name}", status_code=202)

@@ -22,6 +22,15 @@ def test_a_repeated_webhook_sends_one_receipt(sent: list[str]) -> None:
     assert sent == ["received 1200 cents for order A7"]
 
 
+def test_a_repeated_webhook_may_have_another_body(sent: list[str]) -> None:
+    with Node() as node:
+        node.serve(app.worker)
+        for cents in 1200, 1300:
+            app.receive_payment(app.Payment("evt-1", "A7", cents))
+        node.advance()
+    assert sent == ["received 1200 cents for order A7"]
+
+
 def test_a_deleted_reminder_is_not_sent(sent: list[str]) -> None:
     with Simulation(app.worker) as simulation:
         app.set_reminder("r1", app.Reminder("Call the bank", 30 * DAY))

@@ -86,16 +86,15 @@
 #define SQL_SHORT_VALUE "substr(value, 1, 256)"
 #define SQL_PUBLISHED(value) "SELECT name, " value " FROM published WHERE instance = ?1 ORDER BY name"
 
-/* These list events, newest first. ?1 is a name, ?2 a key as JSON, ?3 and ?4 are times, and ?5 is an instance. Each of them
+/* These list events, newest first. ?1 is a name, ?2 a normalized key, ?3 and ?4 are times, and ?5 is an instance. Each of them
  * may be empty. ?6 limits the rows. The argument repeats the condition that an index can serve. */
-#define SQL_EVENT_KEY(json) "iif(json_type(" json ") = 'text', json_quote(" json " ->> '$'), json(" json "))"
 #define SQL_EVENT_INSTANCES(roles) \
 	"(SELECT group_concat(instance, ' ') FROM (SELECT DISTINCT instance FROM event_receipt WHERE event = event.id" \
 	" AND role IN (" roles ") AND ?5 IN ('', CAST(instance AS TEXT)) ORDER BY instance LIMIT 20))"
 #define SQL_EVENT_LOG(condition) \
 	"SELECT id, name, key, strftime('%Y-%m-%d %H:%M:%f', time_ms / 1000.0, 'unixepoch') AS time, sender, state, " \
 	SQL_EVENT_INSTANCES("'started', 'merged'") " AS started, " SQL_EVENT_INSTANCES("'received', 'offered'") " AS woken," \
-	" value FROM event WHERE " condition " AND ?1 IN ('', name) AND (?2 = '' OR key = " SQL_EVENT_KEY("?2") ")" \
+	" value FROM event WHERE " condition " AND ?1 IN ('', name) AND ?2 IN ('', key)" \
 	" AND time_ms >= CAST(?3 AS INTEGER) AND (?4 = '' OR time_ms < CAST(?4 AS INTEGER))" \
 	" ORDER BY id DESC LIMIT CAST(?6 AS INTEGER)"
 #define SQL_ALL_EVENTS SQL_EVENT_LOG("true")

@@ -3,6 +3,7 @@
 import json
 import unittest
 from typing import Any
+from urllib.parse import quote
 
 from harness import Node, NodeTest
 from test_code import Worker, op
@@ -49,6 +50,12 @@ class EventLog(NodeTest):
         self.assertEqual(self.ctl("workflow", "events", "--until", "1h"), [])
         metric = f"clusterd_events_emitted_total {self.events('')[0]['id']}\n"
         self.assertIn(metric.encode(), self.node.request("GET", "/metrics").body)
+
+    def test_a_key_is_found_by_its_value(self) -> None:
+        self.node.post("/v1/events/keyed", {"key": {"a": 1, "b": 2}})
+        key = '{"b":2,"a":1.0}'
+        self.assertEqual(len(self.events(f"key={quote(key)}")), 1)
+        self.assertEqual(len(self.ctl("workflow", "events", "--json-key", key)), 1)
 
     def test_an_instance_shows_its_events(self) -> None:
         self.node.post("/v1/declarations", {"workflows": [{"name": "Remind", "on": ["created"]}]})

@@ -46,6 +46,11 @@ worker.workflow("Late", async (ctx) => {
   return rest(ctx);
 });
 worker.workflow("Own", (ctx) => ctx.event("own"), { on: "own" });
+const user = { record: [{ name: "id", type: "text" }] };
+worker.workflow("Greet", async () => 1, { on: "joined", parameters: [{ name: "value", type: { list: user } }] });
+worker.workflow("Cancellable", (ctx) =>
+  event(ctx, { timeoutMs: 0 }).catch(() => ctx.race([event(ctx), ctx.run("charge", () => "charged")])),
+);
 const report = worker.task("Report", ({ args }) => args.day instanceof Date);
 worker.workflow("Failing", () => Promise.reject(new Error("as asked")), { onFailure: report });
 async function daily(ctx, { days }) {
@@ -77,6 +82,23 @@ async function followsTheRule(client, clock) {
   const failed = await client.start("Failing", { day: DAY });
   await clock.advance(0);
   assert.equal(await client.wait(failed + 1), true);
+
+  const cancelled = await client.start("Cancellable", {}, { delayMs: HOUR });
+  await client.emit("a", "cancelled", { key: cancelled });
+  let merged;
+  for (const value of [1, 2]) {
+    merged = await client.start("Late", {}, { key: "edit", debounceMs: HOUR });
+    await client.emit("a", value, { key: merged });
+  }
+  await clock.advance(4 * HOUR);
+  assert.deepEqual([await client.wait(cancelled), await client.wait(merged)], ["cancelled", [2]]);
+
+  await client.emit("joined", [{ id: "1", plan: "pro" }], { key: 1 });
+  await client.emit("joined", [{ id: "2" }], { key: 2 });
+  await assert.rejects(client.wait(merged + 1), /unknown member "plan"/);
+  assert.equal(await client.wait(merged + 2), 1);
+  const values = await Array.fromAsync(client.emitted({ name: "joined", key: 2 }), ({ value }) => value);
+  assert.deepEqual(values, [[{ id: "2" }]]);
 }
 
 const node = await startNode();
@@ -87,6 +109,10 @@ await node.serve(worker);
 test("a TestCluster follows the rule", async () => {
   const cluster = new TestCluster(worker).attach();
   await followsTheRule(new Client(), cluster).finally(() => cluster.detach());
+});
+
+test("a TestCluster says how to end a wait", async () => {
+  await assert.rejects(new TestCluster(worker).run("Own"), /waits for the event own; send it with client.emit/);
 });
 
 test("a node follows the rule, and reports the misfit", async () => {

@@ -1,6 +1,7 @@
 """A wait gets the same events on a node and in a simulation. A client lists events, and a test node skips time."""
 
 import asyncio
+import dataclasses
 import datetime
 import os
 from typing import Any, Iterator
@@ -82,6 +83,34 @@ async def own(ctx: Context) -> Any:
     return await ctx.event("own")
 
 
+@worker.workflow
+async def cancellable(ctx: Context) -> Any:
+    try:
+        return await ctx.event("a", key=ctx.instance, timeout=0)
+    except TimeoutError:
+        return await ctx.race(event(ctx), ctx.run("charge", lambda: "charged"))
+
+
+@dataclasses.dataclass
+class User:
+    id: str
+
+
+@worker.workflow(on="joined")
+async def greet(ctx: Context, value: list[User] | None) -> None:
+    pass
+
+
+@worker.workflow
+async def edit(ctx: Context, text: str) -> Any:
+    return await rest(ctx)
+
+
+@worker.workflow
+async def dated(ctx: Context, day: datetime.date) -> Any:
+    return await rest(ctx)
+
+
 @worker.task
 def report(args: dict[str, str | datetime.date]) -> bool:
     return bool(args == {"day": DAY})
@@ -128,6 +157,45 @@ def test_an_event_during_a_delay_counts(test: Any) -> None:
     test.client.emit("a", 1, key=instance)
     test.advance(4 * HOUR)
     assert test.client.wait(instance, 10 * SLOWNESS) == [1]
+
+
+def test_waits_count_from_the_last_merged_start(test: Any) -> None:
+    for value in 1, 2:
+        instance = test.client.start(edit, str(value), key="edit", debounce=HOUR)
+        test.client.emit("a", value, key=instance)
+    test.advance(3 * HOUR)
+    assert test.client.wait(instance, 10 * SLOWNESS) == [2]
+
+
+def test_a_rejected_start_does_not_hide_events(node: Node) -> None:
+    for value, day in enumerate([DAY.isoformat()] * 2 + ["no day"]):
+        instance = node.client.start("Dated", {"day": day}, key="dated", debounce=HOUR)
+        node.client.emit("a", value, key=instance)
+    node.advance(3 * HOUR)
+    assert node.client.wait(instance, 10 * SLOWNESS) == [1, 2]
+
+
+def test_a_wait_without_time_finds_an_earlier_cancellation(test: Any) -> None:
+    cancelled, other = (test.client.start(cancellable, delay=HOUR) for _ in range(2))
+    test.client.emit("a", "cancelled", key=cancelled)
+    test.advance(HOUR + 1)
+    assert [test.client.wait(each, 10 * SLOWNESS) for each in (cancelled, other)] == ["cancelled", "charged"]
+
+
+def test_an_added_field_fails_a_subscriber_and_the_event_is_listed(test: Any) -> None:
+    before = test.client.start(racing)
+    test.client.emit("joined", [{"id": "1", "plan": "pro"}], key=1)
+    test.client.emit("joined", [{"id": "2"}], key=2)
+    with pytest.raises(clusterd.WorkflowError, match='unknown member "plan"'):
+        test.client.wait(before + 1, 10 * SLOWNESS)
+    test.client.wait(before + 2, 10 * SLOWNESS)
+    assert [each["key"] for each in test.client.emitted("joined")] == [2, 1]
+    assert [each["value"] for each in test.client.emitted("joined", key=2.0)] == [[{"id": "2"}]]
+
+
+def test_a_simulation_says_how_to_end_a_wait() -> None:
+    with pytest.raises(clusterd.Error, match=r"waits for: event own \(send it with client.emit\)$"):
+        Simulation().run(own)
 
 
 def test_the_starting_event_counts_as_had(test: Any) -> None:

@@ -27,8 +27,8 @@ const GATEWAY_MS = 2000; // The same for a proxy's errors, which may be slow. A 
 const ABORTED = "the request was aborted";
 const CERTIFICATE_PROBLEM = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY/;
 export const UNSUPPORTED_IN_TEST =
-  "a client in a TestCluster can start, signal, ask, cancel, read and await instances, emit events, and transfer " +
-  "files; test this with startNode()";
+  "a client in a TestCluster can start, signal, ask, cancel, read and await instances, emit events, list them by " +
+  "name, key and time, and transfer files; test this with startNode()";
 
 /** The signal for the requests that have none of their own. */
 export const interruption = new AsyncLocalStorage<AbortSignal>();

@@ -101,7 +101,7 @@ export interface Functions {
   /** The steps that are tasks, with the rest of their declarations. */
   readonly tasks: Map<string, object>;
   /** The start rules of each workflow and task. */
-  readonly rules: Map<string, ReturnType<typeof triggerMembers> & { flow?: FlowControl }>;
+  readonly rules: Map<string, ReturnType<typeof triggerMembers> & Declared & { flow?: FlowControl }>;
   readonly middleware: readonly Middleware[];
 }
 
@@ -326,7 +326,7 @@ export class Worker {
     const schema = selectingArguments(options.schema);
     this.functions.workflows.set(name, { body, schema, middleware: this.functions.middleware });
     this.#declarations.push({ name, parameters: options.parameters, result: options.result, schedule, ...rules });
-    this.functions.rules.set(name, { ...rules, flow: rules.flow && options });
+    this.functions.rules.set(name, { ...rules, flow: rules.flow && options, parameters: options.parameters });
     if (options.pinned) this.#pinned.push(name);
     if (move) this.#moves.set(name, move);
     return { kind: "workflow", name };

@@ -66,6 +66,16 @@ int catalog_event_at_time(struct catalog *catalog, msec time, uint64_t *ret_id)
 	return STATEMENT_NUMBER(catalog, STATEMENT_EVENT_AT_TIME, ret_id, sql_number(time));
 }
 
+int catalog_merge_put(struct catalog *catalog, uint64_t instance, uint64_t next_event)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_MERGE_PUT, sql_number(instance), sql_number(next_event));
+}
+
+int catalog_merges_undo(struct catalog *catalog, uint64_t instance)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_MERGES_UNDO, sql_number(instance));
+}
+
 int catalog_event_next_whole(struct catalog *catalog, struct event_address address, uint64_t after, uint64_t *ret_id)
 {
 	return STATEMENT_NUMBER(catalog, STATEMENT_EVENT_NEXT_WHOLE, ret_id, ADDRESS(address), sql_number(after));

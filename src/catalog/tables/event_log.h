@@ -5,6 +5,9 @@
  * otherwise `expired`, which leaves a trace without the value. Ids, times and the column `next_instance` all rise together.
  * An event was emitted after an instance was accepted exactly if its `next_instance` is above that instance's id.
  *
+ * A start that a debounce merges into an instance is a later acceptance. A row of event_listener without a name records it,
+ * and lasts as long as the instance. Its key is the `seq` of the start that it has displaced, or -1.
+ *
  * A row of event_receipt connects an event with an instance (ref 0) or with one of its waits, and lasts as long as the
  * event. The exception is an offer, which lasts as long as its wait is open. A row of event_listener is a cursor. */
 #ifndef CLUSTERD_CATALOG_EVENT_LOG_H
@@ -32,6 +35,10 @@ int catalog_event_read(struct catalog *catalog, uint64_t id, struct arena *arena
 /* These find the first event of any name since an instance or its first origin was accepted, or since a time, or else 0. */
 int catalog_event_after_start(struct catalog *catalog, uint64_t instance, uint64_t *ret_id);
 int catalog_event_at_time(struct catalog *catalog, msec time, uint64_t *ret_id);
+/* Accepts the instance again, just before the event `next_event`. The start that this displaces must have been stored. */
+int catalog_merge_put(struct catalog *catalog, uint64_t instance, uint64_t next_event);
+/* Forgets the acceptances since the displaced start that the instance has just taken back. */
+int catalog_merges_undo(struct catalog *catalog, uint64_t instance);
 /* Finds the first event after the id `after` that has not expired, or else 0. */
 int catalog_event_next_whole(struct catalog *catalog, struct event_address address, uint64_t after, uint64_t *ret_id);
 int catalog_events_delete_namespace(struct catalog *catalog, struct slice name);

@@ -19,6 +19,8 @@
 	"event_listener (name, key, prefix, instance, wait_seq, first_event, next_event, counts_from_ms, holds_events," \
 	" restarted_from_ms)"
 #define FIRST_ORIGIN(id) "ifnull((SELECT first_origin FROM instance_fork WHERE instance = " id "), " id ")"
+#define MERGES " FROM event_listener WHERE instance = ?1 AND name = ''"
+#define LAST_DISPLACED "ifnull((SELECT max(seq) FROM displaced_start WHERE instance = ?1), -1)"
 #define OLDEST_EVENTS(state) \
 	"SELECT id, time_ms, next_instance FROM event INDEXED BY event_state WHERE state = '" state "' AND held_ms IS NULL" \
 	" ORDER BY id LIMIT 1"
@@ -30,8 +32,13 @@
 	  " VALUES (?1, ?2, ?3, ?4, ?5, ?6, 'stored', ?7, ?8, ?9, ?10, ?11, ?12, ?13)") \
 	X(STATEMENT_EVENT_READ, "SELECT name, key, traceparent, types, args_types, value FROM event" \
 	  " WHERE id = ?1 AND state <> 'expired'") \
-	X(STATEMENT_EVENT_AFTER_START, "SELECT id FROM event INDEXED BY event_order WHERE next_instance > " FIRST_ORIGIN("?1") \
-	  " ORDER BY next_instance, id LIMIT 1") \
+	X(STATEMENT_EVENT_AFTER_START, "SELECT ifnull((SELECT max(first_event)" MERGES "), (" \
+	  "SELECT id FROM event INDEXED BY event_order WHERE next_instance > " FIRST_ORIGIN("?1") \
+	  " ORDER BY next_instance, id LIMIT 1))") \
+	X(STATEMENT_MERGE_PUT, "INSERT OR REPLACE INTO " LISTENER_COLUMNS \
+	  " VALUES ('', " LAST_DISPLACED ", '', ?1, 1, ?2, ?2, 0, 0, 0)") \
+	X(STATEMENT_MERGES_UNDO, "DELETE" MERGES " AND CAST(key AS INTEGER) > " LAST_DISPLACED) \
+	X(STATEMENT_CURSORS_DELETE, "DELETE FROM event_listener WHERE instance = ?1 AND name <> ''") \
 	X(STATEMENT_EVENT_AT_TIME, "SELECT id FROM event INDEXED BY event_time WHERE time_ms >= ?1 ORDER BY time_ms, id LIMIT 1") \
 	X(STATEMENT_EVENT_NEXT, "SELECT id, position" EVENTS_AT_ADDRESS " AND id >= ?5 AND time_ms >= ?6" \
 	  " AND NOT " HAS_HAD("?4", "event.id") " ORDER BY id LIMIT 1") \

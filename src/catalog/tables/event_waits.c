@@ -46,7 +46,7 @@ int catalog_listeners_move(struct catalog *catalog, uint64_t from, uint64_t to)
 
 int catalog_listeners_delete(struct catalog *catalog, uint64_t instance)
 {
-	int result = STATEMENT_RUN(catalog, STATEMENT_RANGE_LISTENERS, sql_number(instance), sql_number(instance));
+	int result = STATEMENT_RUN(catalog, STATEMENT_CURSORS_DELETE, sql_number(instance));
 	return result != 0 ? result : STATEMENT_RUN(catalog, STATEMENT_KEPT_EVENTS_DELETE, sql_number(instance));
 }
 

@@ -2,7 +2,7 @@
 #include "http/routes/instance_filter.h"
 
 #include "base/json.h"
-#include "queries/instance_statements.h"
+#include "workflow/types/normal_key.h"
 
 #define EVENT_SHAPE                                                                                        \
 	"EmittedEvent{id:integer,name:string,key:any,value:any,types?:any,time_ms:integer,sender:string?," \
@@ -44,7 +44,12 @@ static void list_events(struct exchange *exchange)
 	query_filter(exchange, &query, "AND instance = ?", "instance");
 	buffer_append_string(&query.sql, " ORDER BY instance, ref LIMIT 100)) AS \"$receipts\" FROM event WHERE true");
 	query_filter(exchange, &query, "AND name = ?", "name");
-	query_filter(exchange, &query, "AND key = (SELECT " SQL_EVENT_KEY("given") " FROM (SELECT ? AS given))", "key");
+	if (key != nullptr) {
+		struct buffer own = BUFFER_EMPTY;
+		query_add_text(exchange, &query, "AND key = ?",
+		               arena_string(&exchange->arena, key_normalize(json_trim(key->text), &own)));
+		buffer_finish(&own);
+	}
 	query_filter(exchange, &query, "AND time_ms >= ?", "since");
 	query_filter(exchange, &query, "AND time_ms < ?", "until");
 	query_filter(exchange, &query, "AND id IN (SELECT event FROM event_receipt WHERE instance = ?)", "instance");

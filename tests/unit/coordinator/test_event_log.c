@@ -83,6 +83,23 @@ static void starting_and_merged_events_count_as_had_but_skipped_ones_do_not(void
 	assert_tells(*state, RECEIPTS, "1|1|0|started,2|1|0|merged,3|1|0|skipped,3|1|1|received");
 }
 
+static void waits_count_from_the_last_merged_start_also_in_a_fork(void **state)
+{
+	declares(*state, "{\"workflows\":[{\"name\":\"Main\",\"flow\":{\"debounce_ms\":100}}]}");
+	starts(*state, "Main", "{}");
+	emits(*state, "1");
+	starts(*state, "Main", "{}");
+	emits(*state, "2");
+	passes(*state, 100);
+	function_answers(*state, NEW(1));
+	assert_gets(*state, "1=2");
+	function_answers(*state, "{'op':'return','value':0}");
+	uint64_t fork = forks(*state, 1, 0);
+	passes(*state, 0);
+	instance_answers(*state, fork, NEW(1));
+	assert_tells(*state, RECEIPTS, "2|1|1|received,2|2|1|received");
+}
+
 static void an_event_keeps_its_place_among_signals_timers_and_the_cancellation(void **state)
 {
 	function_starts(*state);
@@ -323,6 +340,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		MACHINE_TEST(a_wait_without_a_beginning_counts_from_the_first_one),
 		MACHINE_TEST(starting_and_merged_events_count_as_had_but_skipped_ones_do_not),
+		MACHINE_TEST(waits_count_from_the_last_merged_start_also_in_a_fork),
 		MACHINE_TEST(an_event_keeps_its_place_among_signals_timers_and_the_cancellation),
 		MACHINE_TEST(an_unread_event_returns_once),
 		MACHINE_TEST(a_fork_of_a_completed_instance_gets_its_events_again),

@@ -179,6 +179,25 @@ static void fork_function(struct model *model, struct function *origin)
 	add_function(model, model->fixture->answer.number, origin->first_event, reuses ? &origin->at_fork : &beginning);
 }
 
+/* A debounce merges some starts, with events between them. The last of those starts is the acceptance. */
+static void start_function(struct model *model)
+{
+	char key[16];
+	int first_event = 0;
+	uint64_t id = 0;
+	snprintf(key, sizeof key, "%d", model->function_count);
+	for (int left = 1 + below(model, 3); left > 0; left--) {
+		asks(model->fixture, &ENTRY_START(.process = BYTES("Main"), .args = BYTES("{}"), .key = bytes_of(key),
+		                                  .debounce_ms = 1, .debounce_max_ms = 1));
+		assert_int_equal(model->fixture->answer.code, 0);
+		id = model->fixture->answer.number;
+		first_event = model->event_count;
+		emit(model);
+	}
+	passes(model->fixture, 1);
+	add_function(model, id, first_event, &(struct progress){.ref = 1});
+}
+
 static void step(struct model *model)
 {
 	int active = model->function_count < ACTIVE ? model->function_count : ACTIVE, choice = below(model, 100);
@@ -188,8 +207,7 @@ static void step(struct model *model)
 	if (choice < 30) {
 		emit(model);
 	} else if (choice < 32 && has_room) {
-		add_function(model, starts(model->fixture, "Main", "{}"), model->event_count,
-		             &(struct progress){.ref = 1});
+		start_function(model);
 	} else if (choice < 38) {
 		machine_fixture_reload(model->fixture);
 	} else if (function->id == 0) {

@@ -6,6 +6,7 @@
 #include "base/json.h"
 #include "queries/instance_statements.h"
 #include "wire/content.h"
+#include "workflow/types/normal_key.h"
 #include "commands_workflows.h"
 
 /* The key of an event is nearly always a text, so only --json-key is read as JSON. */
@@ -94,6 +95,10 @@ int run_event_list(struct context *context, const struct arguments *arguments)
 	int code = need_client(context);
 	if (code != 0 || (instance != nullptr && (code = find_instance(context, instance, &id)) != 0))
 		return code;
+	struct buffer own = BUFFER_EMPTY;
+	if (key[0] != '\0')
+		key = arena_string(&context->arena, key_normalize(json_trim(slice_of(key)), &own));
+	buffer_finish(&own);
 	const char *const parameters[] = {name,
 	                                  key,
 	                                  DECIMAL(since),

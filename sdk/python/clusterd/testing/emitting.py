@@ -3,12 +3,14 @@
 import copy
 import dataclasses
 import functools
-from typing import Any
+import math
+from typing import Any, Iterator
 
 from ..definitions import Definition, declared_last
-from ..errors import Error
+from ..errors import Error, NonRetryableError
 from ..events import SIGNAL_PREFIX
 from ..execution import Entry
+from ..json_text import parse_json
 from ..sending import Packed
 from .instances import Message, State, TestInstance
 lazy from .simulation import Simulation
@@ -30,9 +32,29 @@ def emit(simulation: Simulation, sent: Entry) -> dict[str, int]:
     for definition in list(simulation._declared.values()):
         if name in definition.settings.get("on", ()):
             offered = {"event": name, "key": event.key, "value": event.value}
-            _trigger(simulation, definition.name, offered, sent.get("args_types"), {"clusterd/event": name})
+            labels, parameters = {"clusterd/event": name}, [] if definition.is_open else definition._members()
+            unknown = [one for each in parameters for one in _unknown_members(each["type"], offered.get(each["name"]))]
+            if unknown:
+                simulation._create(_failing(definition, unknown[0]), {"args": offered}, {"labels": labels})
+            else:
+                _trigger(simulation, definition.name, offered, sent.get("args_types"), labels)
             started += 1
+    row = {"name": name, "key": event.key, "value": event.value, "types": event.types, "time_ms": event.emitted_ms}
+    simulation._emitted.append({"id": len(simulation._emitted) + 1, **copy.deepcopy(row)})
     return {"started": started, "woken": woken}
+
+
+def list_events(simulation: Simulation, query: Entry) -> Entry:
+    """Returns a page of `GET /v1/event-log`."""
+    rows = [
+        row for row in reversed(simulation._emitted)
+        if query.get("name", row["name"]) == row["name"]
+        and ("key" not in query or parse_json(query["key"]) == row["key"])
+        and int(query.get("since", 0)) <= row["time_ms"] < float(query.get("until", math.inf))
+        and row["id"] < float(query.get("after", math.inf))
+    ]
+    page = rows[:int(query["limit"])]
+    return {"items": copy.deepcopy(page), "next": page[-1]["id"] if len(page) < len(rows) else None}
 
 
 def start_failure_handler(simulation: Simulation, instance: State) -> None:
@@ -47,6 +69,27 @@ def start_failure_handler(simulation: Simulation, instance: State) -> None:
             nodes, root = ([], types) if isinstance(types, str) else (types, len(types) - 1)
             types = [*nodes, {"is": "dict", "members": {"args": root}}]
         _trigger(simulation, handler, offered, types, {FAILURE_LABEL: str(instance.id)})
+
+
+def _unknown_members(declared: Any, value: Any) -> Iterator[str]:
+    """Yields the members that a declared type lacks. The cluster refuses them, whereas a worker would ignore them."""
+    match declared, value:
+        case {"optional": inner}, _:
+            yield from _unknown_members(inner, value)
+        case {"list": inner}, list():
+            for item in value:
+                yield from _unknown_members(inner, item)
+        case {"record": members}, dict():
+            known = {each["name"]: each["type"] for each in members} | {"$unreadable": "json"}
+            for name, item in value.items():
+                yield from _unknown_members(known[name], item) if name in known else [name]
+
+
+def _failing(definition: Definition, member: str) -> Definition:
+    async def fail(ctx: Any, **_: Any) -> None:
+        raise NonRetryableError(f'the event does not fit {definition.name}: unknown member "{member}"')
+
+    return Definition("workflow", definition.name, fail, {"on_failure": definition.settings.get("on_failure")})
 
 
 def _trigger(simulation: Simulation, name: str, offered: Entry, types: Any, labels: Entry) -> None:

@@ -4,9 +4,11 @@ import copy
 import dataclasses
 import json
 import math
+import re
 from typing import Any, Callable, cast
 
 from ..errors import Error, NonRetryableError, WorkflowError
+from ..events import SIGNAL_PREFIX
 from ..execution import Entry, Execution
 from ..failures import request_error, workflow_error
 from ..handles import NO_VALUE, SignalType, signal_name
@@ -245,7 +247,8 @@ class TestInstance[T]:
         return [chunk for chunk in streams.get(name, []) if chunk.attempt == latest[chunk.ref]]
 
     def _waits(self) -> str:
-        return ", ".join(f"{each['op']} {each.get('name', '')}".strip() for each in self._instance.open.values())
+        waits = ", ".join(f"{each['op']} {each.get('name', '')}".strip() for each in self._instance.open.values())
+        return re.sub(f"signal {SIGNAL_PREFIX}([^,]+)", r"event \1 (send it with client.emit)", waits)
 
     def cancel(self, *, after: Seconds = 0) -> None:
         """Cancels it, now or `after` this time."""

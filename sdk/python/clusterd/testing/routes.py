@@ -18,7 +18,7 @@ from ..execution import Entry
 from ..events import SIGNAL_PREFIX
 from ..json_text import encode, parse_json
 from ..transport import Node, Transport
-from .emitting import emit
+from .emitting import emit, list_events
 from .instances import Message, State, TestInstance, carried
 lazy from .simulation import Simulation
 
@@ -26,8 +26,8 @@ ROUTE = re.compile(r"/v1/(workflows|instances|events)/([^/]+)(?:/([a-z]+))?(?:/(
 DURATIONS = {"delay", "deadline", "debounce", "debounce_max"}
 DEBOUNCES_BY_DEFAULT = 10
 UNSUPPORTED = (
-    "a client in a simulation can start, signal, ask, cancel, read and await instances, emit events, transfer files, "
-    "and nothing else; test this with clusterd.testing.Node"
+    "a client in a simulation can start, signal, ask, cancel, read and await instances, emit events, list them by "
+    "name, key and time, transfer files, and nothing else; test this with clusterd.testing.Node"
 )
 
 
@@ -94,12 +94,14 @@ class Routes(Transport):
         self._note_use(method, path)
         key = (headers or {}).get("Idempotency-Key", "")
         route, _, text = path.partition("?")
+        query = dict(urllib.parse.parse_qsl(text))
+        if route == "/v1/event-log" and "instance" not in query:
+            return list_events(self._simulation, query)
         if not (found := ROUTE.fullmatch(route)):
             raise Error(UNSUPPORTED)
         with self._simulation._turns.taking():
             if not key or key not in self._responses:
                 parts = [urllib.parse.unquote(part or "") for part in found.groups()]
-                query = dict(urllib.parse.parse_qsl(text))
                 self._responses[key] = self._serve(method, parts, query, parse_json(body or b"null"), wait)
             response = self._responses[key]
             self._simulation._run_eager()
@@ -149,6 +151,7 @@ class Routes(Transport):
         if held and debounce and not held.journal and not held.end:
             limit = held.started_ms + lengths.get("debounce_max_ms", DEBOUNCES_BY_DEFAULT * debounce)
             held.arguments, held.due_ms = arguments, min(simulation._now_ms + debounce, limit)
+            held.signals = [each for each in held.signals if each.emitted_ms is None]
             return held
         if held and not debounce and not (held.end and query.get("reuse_key")):
             if held.execution.definition.name != name or (compares and held.arguments["args"] != arguments["args"]):

@@ -90,6 +90,7 @@ class Simulation:
         self._replaced: dict[str, Callable[..., Any]] = {}
         self._script: list[tuple[int, Callable[[State], object]]] = []
         self._events: list[tuple[int, int, Callable[[], object]]] = []
+        self._emitted: list[Entry] = []
         self._numbers = itertools.count(1)
         self._instances: dict[int, State] = {}
         self._keys: dict[str, State] = {}

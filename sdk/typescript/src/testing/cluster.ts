@@ -208,8 +208,7 @@ export class TestCluster {
     await this.#world.proceed(Infinity, () => model.state !== "running");
     this.#world.checkReplacements();
     if (model.state === "completed") return unpackText(model.result);
-    if (model.state === "running")
-      throw new ClusterdError(`${model.workflow} waits for a signal that nothing will send`);
+    if (model.state === "running") throw model.endlessWait;
     const error = new WorkflowError(
       model.id,
       model.state,

@@ -12,7 +12,7 @@ import { Replayer } from "../code/replayer.js";
 import type { Run } from "../code/run.js";
 import type { WorkflowCode } from "../definitions.js";
 import { ClusterdError, NondeterminismError, type SentCause } from "../errors.js";
-import { keyText } from "../events.js";
+import { keyText, SIGNAL_PREFIX } from "../events.js";
 import type { Outbox, Uplink } from "../outbox.js";
 import { messageOf, packedIn, split, unpackText } from "../packed.js";
 import type { Chunk } from "../records.js";
@@ -120,7 +120,7 @@ export class Model {
   readonly #running = new Set<number>(); // Runs in the middle of an attempt.
   readonly #begun = new Map<number, Begun>(); // Runs that have started at their call.
   readonly #attempted = new Map<number, string>(); // Open steps that have had an attempt.
-  readonly #messages: Message[] = []; // Those that are not in the journal yet.
+  #messages: Message[] = []; // Those that are not in the journal yet.
   readonly #waits = new Map<number, { names: string[]; key: string; max?: number }>();
   readonly #beginnings = new Map<string, number>(); // The latest `since` for the name and the key of an event.
   readonly #closed = new Set<string>();
@@ -197,6 +197,19 @@ export class Model {
     this.#messages.push(event);
     if (waits.length > 0) this.world.later(0, () => this.#recordMessage());
     return waits.filter((ref) => !served.includes(ref)).length;
+  }
+
+  /** A debounce has merged a start, so the events before that start no longer count. */
+  forgetEvents(): void {
+    this.#messages = this.#messages.filter((one) => typeof one !== "object" || one.emittedAt === undefined);
+  }
+
+  /** Says why the instance cannot go on. */
+  get endlessWait(): ClusterdError {
+    const names = this.#waits.values().flatMap(({ names }) => names);
+    const event = names.find((name) => name.startsWith(SIGNAL_PREFIX))?.slice(SIGNAL_PREFIX.length);
+    const what = event ? `the event ${event}; send it with client.emit()` : "a signal that nothing will send";
+    return new ClusterdError(`${this.workflow} waits for ${what}`);
   }
 
   #admits({ name, key, emittedAt = Infinity }: Signal): boolean {

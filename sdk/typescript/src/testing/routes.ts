@@ -2,10 +2,10 @@
 import { scopes } from "../ambient.js";
 import { noteRequest } from "../code/turns.js";
 import { ApiError, ClusterdError } from "../errors.js";
-import { SIGNAL_PREFIX } from "../events.js";
+import { keyText, SIGNAL_PREFIX } from "../events.js";
 import { ENVELOPE, messageOf, packedIn } from "../packed.js";
 import { UNSUPPORTED_IN_TEST, type Request } from "../transport.js";
-import { decode, type Packed } from "../values.js";
+import { decode, encodePlain, type Packed } from "../values.js";
 import type { Model, Reply } from "./model.js";
 import type { World } from "./world.js";
 
@@ -29,15 +29,24 @@ export class Routes {
   async serve({ method, path, body, headers, waitMs = 0 }: Request): Promise<unknown> {
     noteRequest({ method, path });
     const [route = "", text] = path.split("?");
+    const query = Object.fromEntries(new URLSearchParams(text));
+    if (route === "/v1/event-log" && !query.instance) return { items: this.#events(query), next: null };
     const parts = ROUTE.exec(route)?.map((part = "") => decodeURIComponent(part));
     if (!parts) throw new ClusterdError(UNSUPPORTED_IN_TEST);
     const key = headers?.["idempotency-key"];
     if (key && this.#responses.has(key)) return this.#responses.get(key);
-    const query = Object.fromEntries(new URLSearchParams(text));
     const response = await this.#respond(method, parts, query, json(body?.toString()) as Body, waitMs > 0);
     this.#responses.set(key, response);
     if (this.world.options.eager && !scopes.getStore()) await this.world.proceed(Infinity, () => true);
     return response;
+  }
+
+  #events({ name, key, since = "0", until = "Infinity" }: Query): object[] {
+    return this.world.emitted
+      .filter((row) => (!name || row.name === name) && (!key || keyText(row.key) === key))
+      .filter((row) => row.time_ms >= Number(since) && row.time_ms < Number(until))
+      .map((row) => decode(encodePlain(row)) as object)
+      .reverse();
   }
 
   async #respond(method: string, parts: string[], query: Query, body: Body, waits: boolean): Promise<unknown> {
@@ -92,7 +101,7 @@ export class Routes {
     if (!done() && scopes.getStore())
       throw new ClusterdError(`a step in a TestCluster cannot wait for ${model.workflow}; test this with startNode()`);
     if (!done()) await this.world.proceed(Infinity, done);
-    if (!done()) throw new ClusterdError(`${model.workflow} waits for a signal that nothing will send`);
+    if (!done()) throw model.endlessWait;
   }
 
   async #send(model: Model, action: string, name: string, key: string | undefined, value: Packed): Promise<object> {

@@ -2,9 +2,10 @@
 import { randomUUID } from "node:crypto";
 import type { Call } from "../calls.js";
 import { checks } from "../code/checks.js";
+import type { ValueType } from "../declarations.js";
 import type { WorkflowCode } from "../definitions.js";
 import { ClusterdError, type StepError } from "../errors.js";
-import { SIGNAL_PREFIX, type Emitted } from "../events.js";
+import { SIGNAL_PREFIX, type Emitted, type EmittedEvent } from "../events.js";
 import { checkLabels, type StartOptions } from "../options.js";
 import { messageOf, packedIn } from "../packed.js";
 import { loadInspector } from "../runtime.js";
@@ -33,10 +34,23 @@ export interface Faults {
   strikes(kind: FaultKind, step: string): boolean;
 }
 
+/** Returns the members that a declared type lacks, which the cluster refuses. */
+function unknownMembers(type: ValueType | undefined, value: unknown): string[] {
+  if (typeof type !== "object" || typeof value !== "object" || value === null) return [];
+  if ("optional" in type) return unknownMembers(type.optional, value);
+  if ("list" in type) return Object.values(value).flatMap((item) => unknownMembers(type.list, item));
+  if (!("record" in type)) return [];
+  return Object.entries(value).flatMap(([name, item]) => {
+    const member = type.record.find((one) => one.name === name);
+    return member ? unknownMembers(member.type, item) : [name];
+  });
+}
+
 export class World {
   now: number;
   readonly lineage: string;
   readonly attempts: string[] = [];
+  readonly emitted: Pick<EmittedEvent, "id" | "name" | "key" | "time_ms">[] = [];
   /** The instances that need an activation. */
   readonly awake = new Set<Model>();
   readonly replaced: Map<string, (args: never, call: Call) => unknown>;
@@ -111,6 +125,7 @@ export class World {
     if (existing && debounceMs && !existing.hasBegun) {
       const latest = existing.startedAt + (debounceMaxMs ?? DEBOUNCES_BY_DEFAULT * debounceMs);
       [existing.args, existing.dueAt] = [args, Math.min(this.now + debounceMs, latest)];
+      existing.forgetEvents();
     }
     if (existing && (debounceMs ? !existing.hasBegun : existing.state === "running" || !reuseKey))
       return { model: existing, existed: true };
@@ -178,7 +193,16 @@ export class World {
     const woken = this.instances.reduce((sum, one) => sum + one.offerEvent(signal, key, packedIn(message, "value")), 0);
     const subscribers = [...this.functions.rules].filter(([, { on }]) => on?.includes(event));
     const args = packedIn({ args: { event, key, value }, args_types }, "args");
-    for (const [workflow] of subscribers) this.#trigger(workflow, args, { "clusterd/event": event });
+    const [labels, offered] = [{ "clusterd/event": event }, new Map(Object.entries({ key, value }))];
+    const row = { id: this.emitted.length + 1, name: event, key, time_ms: this.now };
+    this.emitted.push({ ...row, ...messageOf("value", packedIn(message, "value")) });
+    for (const [workflow, rules] of subscribers) {
+      const parameters = rules.parameters ?? this.functions.settings.get(workflow)?.parameters ?? [];
+      const [unknown] = parameters.flatMap(({ name, type }) => unknownMembers(type, offered.get(name)));
+      const cause = `the event does not fit ${workflow}: unknown member "${unknown}"`;
+      if (unknown === undefined) this.#trigger(workflow, args, labels);
+      else this.start(workflow, args, { labels }, { body: () => Promise.reject(new TypeError(cause)), middleware: [] });
+    }
     return { started: subscribers.length, woken };
   }
 

@@ -8,6 +8,7 @@
 
 #include "catalog/tables/declared_queues.h"
 #include "catalog/tables/displaced_starts.h"
+#include "catalog/tables/event_log.h"
 #include "catalog/tables/instance_options.h"
 #include "coordinator/state/functions/code_internal.h"
 #include "coordinator/state/workload.h"
@@ -76,6 +77,8 @@ int displaced_restore(struct machine *machine, struct running *running, struct r
 	struct catalog_displaced row = {0};
 	*ret_rejected = NULL;
 	int code = catalog_displaced_take(machine->catalog, running->id, &row);
+	if (code == 0 && row.version != 0)
+		code = catalog_merges_undo(machine->catalog, running->id);
 	if (code == 0 && row.version != 0 && (code = copy_rejected(machine, running, ret_rejected)) == 0) {
 		const struct definition *own = registry_find(machine->registry, running->workflow->name, row.version);
 		/* An instance that has begun cannot change between a function, a task and a .flow workflow. */

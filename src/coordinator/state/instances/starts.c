@@ -16,6 +16,7 @@
 #include "base/json_writer.h"
 #include "records/scoped_key.h"
 #include "catalog/tables/control.h"
+#include "catalog/tables/event_log.h"
 #include "catalog/tables/retention.h"
 #include "catalog/tables/stored_files.h"
 #include "coordinator/state/cluster/access.h"
@@ -490,6 +491,8 @@ int running_debounce(struct machine *machine, struct running *running, const str
 		code = displaced_remember(machine, running, origin, false);
 	if (code == 0)
 		code = running_take_arguments(machine, running, origin);
+	if (code == 0 && machine->last_event != 0 && definition_is_function(running->workflow))
+		code = catalog_merge_put(machine->catalog, running->id, machine->last_event + 1);
 	return code != 0 ? code
 	                 : history_format(machine, running->id, "debounced", 0, "{\"due_ms\":%" PRId64 "}",
 	                                  running->due_ms);
