@@ -265,7 +265,7 @@ class OneNode(CodeTest):
         self.node.post(f"{path}/retry")
         run, call = sorted([worker.next(), worker.next()], key=lambda call: call["ref"])
         self.assertEqual(run["ref"], 3)
-        self.assertEqual(call["input"]["activation"].keys(), {"after", "until", "version", "retried"})
+        self.assertEqual(call["input"]["activation"].keys(), {"after", "until", "marks", "version", "retried"})
         self.assertEqual(
             brief(worker.journal(call)),
             [("start", {"n": 1}), ("run", 1, "a"), ("signal", 2, "s"), ("run", 3, "b"), (1, 1)],
