@@ -37,6 +37,12 @@
 	"coalesce(args, result, detail) AS what" SQL_EVENTS_AFTER
 #define SQL_INSTANCE_OPTIONS "SELECT " INSTANCE_OPTION_COLUMNS ", worker_job || '@' || build, refusal" \
 	" FROM pi_instance WHERE id = CAST(?1 AS INTEGER)"
+/* It has a row if the instance is on an old build, and has failed or is repeating a step that fails. */
+#define SQL_FAILS_ON_OLD_BUILD \
+	"SELECT i.state = 'failed' FROM pi_instance AS i WHERE i.id = CAST(?1 AS INTEGER)" \
+	" AND (i.worker_job, i.build) IN (SELECT job, build FROM build WHERE state = 'old')" \
+	" AND (i.state = 'failed' OR i.finished_ms IS NULL AND EXISTS (SELECT 1 FROM pi_call AS c WHERE c.instance = i.id" \
+	" AND c.state IN ('ready', 'running', 'backoff') AND c.attempts - c.lost - c.earlier > (c.state = 'running')))"
 #define SQL_KEEP_ID "SELECT " INSTANCE_NEWER_COLUMN("keep_id") " FROM pi_instance WHERE id = CAST(?1 AS INTEGER)"
 #define SQL_PURGEABLE "SELECT (SELECT count(*) FROM pi_instance WHERE held_by > 0 AND keep_id IS NULL" \
 	" AND finished_ms IS NOT NULL), (SELECT count(*) FROM remembered_key)"
@@ -116,6 +122,10 @@
 
 /* These are formats, too, and are read in pages: SQL_PAGE completes them. */
 #define SQL_PAGE(order) " " SQL_NUMBER " ORDER BY " order
+/* Release 0.11 sends and allows only this text, which has the arguments of the first round. */
+#define SQL_TIMELINE_FIRST_ROUND \
+	"SELECT " SQL_LIST_COLUMNS ", CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)" \
+	" FROM pi_instance WHERE id = " SQL_NUMBER " AND id >"
 #define SQL_TIMELINE_INSTANCE \
 	"SELECT id, key, process, version, state, " INSTANCE_ROUND_ARGS ", result, error, started_ms, finished_ms, " \
 	INSTANCE_WAIT_COLUMNS ", CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)" \

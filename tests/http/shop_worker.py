@@ -1,7 +1,7 @@
 """The program of the worker jobs in the tests. The file `build.json` beside it says how this build behaves:
 
     label    a text that tells it from the other builds
-    first    the name of an order's first operation; builds that differ in it cannot replay each other's orders
+    first    the name of the first run of Order and Fragile; builds that differ in it cannot replay them for each other
     prefix   the start of all names
     dies     it exits before it declares
     needs    it does so if this file is missing
@@ -88,7 +88,7 @@ async def fragile(ctx: clusterd.Context, wait: bool = True) -> str:
     """Fails unless its build is fixed."""
     if wait:
         await ctx.signal("go")
-    return await ctx.run("check", flaky, retries=0)
+    return await ctx.run(build.get("first", "check"), flaky, retries=0)
 
 
 async def parent(ctx: clusterd.Context, child: str, args: Any, detached: bool = False) -> Any:

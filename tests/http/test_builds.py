@@ -77,12 +77,23 @@ class Builds(NodeTest):
             shop.signal(instance)
             self.assertEqual(shop.outcome(instance)["state"], "failed")
         shop.finish(forked)
+        stuck = shop.start("Call", step="RetriesFlaky")
+        until(lambda: self.node.sql(f"SELECT 1 FROM pi_call WHERE instance = {stuck} AND attempts > 1"), PATIENCE)
+        self.assertNotIn("old code", shop.ctl("workflow", "show", str(stuck)))
         shop.deploy("two", fixed=True)
+        self.assertIn("old code; `workflow move`", shop.ctl("workflow", "show", str(stuck)))
+        shop.ctl("workflow", "move", str(stuck))
+        self.assertEqual(shop.result(stuck), "two")
         for instance in failed:
-            shop.ctl("workflow", "retry", str(instance))
+            self.assertIn("old code; `workflow retry`", shop.ctl("workflow", "show", str(instance)))
+            self.assertIn("stays on its old build unless", self.node.ctl("workflow", "retry", str(instance)).stderr)
         self.assertEqual([shop.outcome(each)["result"] for each in failed], ["two", "two", None])
         self.assertEqual([shop.build_of(each) for each in failed], [2, 2, 1])
-        fork = int(shop.ctl("workflow", "fork", str(forked), "--from", "2"))
+        said = self.node.ctl("workflow", "fork", str(forked), "--from", "2")
+        fork = int(said.stdout)
+        self.assertRegex(said.stderr, f"begins on build 1.*`workflow move {fork}`")
+        shop.await_signal_wait(fork)
+        self.assertNotIn("old code", shop.ctl("workflow", "show", str(fork)))
         self.assertEqual(shop.finish(fork), ["one"] * 3)
 
     def test_a_retry_with_the_same_versions_keeps_the_build(self) -> None:
@@ -103,6 +114,18 @@ class Builds(NodeTest):
         shop.deploy("three", fixed=True)
         said = self.node.ctl("workflow", "retry", str(failed[0]), "--same-versions").stderr
         self.assertIn("may not stay on its build", said)
+
+    def test_a_retry_that_cannot_move_shows_why_it_fails_again(self) -> None:
+        shop = self.shop("refuses")
+        shop.deploy("one")
+        failed = shop.start("Fragile", wait=False)
+        shop.outcome(failed)
+        self.assertEqual(self.node.ctl("workflow", "retry", str(failed)).stderr, "")
+        shop.outcome(failed)
+        shop.deploy("two", fixed=True, first="hold")
+        shop.ctl("workflow", "retry", str(failed))
+        self.assertEqual(shop.outcome(failed)["state"], "failed")
+        self.assertRegex(shop.ctl("workflow", "show", str(failed)), "not_moved .*\nold_build .*has refused the move")
 
     def test_the_results_of_a_released_build_need_force(self) -> None:
         shop = self.shop("forks", SLEEPY)

@@ -166,7 +166,7 @@ class OneCluster(CodeTest):
         )
         self.assertEqual(self.end(path)[0], "failed")
         for members in ({}, {"from": 2}):
-            self.assertNotIn("warning", self.node.post(f"{path}/fork", members))
+            self.assertNotIn("a link", self.node.post(f"{path}/fork", members)["warning"])
         expected = f"link from operation 2 (link), which leads to workflow {origin} "
         self.assertIn(expected, self.node.post(f"{path}/fork", {"from": 3})["warning"])
         forked = self.node.ctl("workflow", "fork", str(origin), "--from", "3")

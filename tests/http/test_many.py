@@ -165,6 +165,11 @@ class Many(NodeTest):
         fork = f"/v1/instances/{self.begin('Rests')}/fork"
         register(2)
         self.assertIn("not the newest version 2", self.node.post(fork, {"from": 1})["warning"])
+        (self.root / "rests.flow").write_text("workflow Rests(hours: Number) -> () { sleep(1h) }")
+        self.ctl("process", "register", str(self.root / "rests.flow"))
+        refused = self.node.request("POST", fork, {})
+        self.assertRegex(refused.json["detail"], "does not accept.*hours.*--force.*version 2")
+        self.assertEqual(self.node.get(f"/v1/instances/{self.node.post(fork, {'force': True})['id']}")["version"], 2)
 
     def test_fork_deadline_and_activity(self) -> None:
         old = int(self.ctl("workflow", "start", "Twice", self.label, "--deadline=1h"))

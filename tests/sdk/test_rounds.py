@@ -114,12 +114,13 @@ def test_a_fork_continues_the_round(node: Node, client: Client) -> None:
 
 
 @pytest.mark.parametrize("failing, expected", [("a", "abc"), ("b", "aabc")])
-def test_a_fork_gets_the_signals_of_the_round(client: Client, failing: str, expected: str) -> None:
+def test_a_fork_gets_the_signals_of_the_round(client: Client, failing: str, expected: str, caplog: Any) -> None:
     instance, _ = failed_mailer(client, failing)
     if failing == "b":
         with pytest.raises(APIError, match=r"repeat operation 3 \(send\).*`retry`.*--from"):
             client.fork(instance)
     client.fork(instance, force=failing == "b")
+    assert ("which have succeeded: send (3)" in caplog.text) == (failing == "b")
     until(lambda: "".join(sent) == expected)
 
 

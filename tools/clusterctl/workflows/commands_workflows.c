@@ -438,7 +438,7 @@ static const struct command_line commands[] = {
 				{"--from", NULL, "REF",
                                  "reuse the results before this call, instead of starting from the beginning"},
 				{"--force", NULL, NULL,
-                                 "reuse them even if they may be undone, or reach another build"},
+                                 "fork even if it runs other code, reuses undone results or repeats signals"},
 				BULK_FLAGS,
 			},
 		.run = run_fork,

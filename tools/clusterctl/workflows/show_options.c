@@ -16,6 +16,24 @@ static void write_text(struct json_writer *json, const char *key, const char *te
 	json_write_string(json, key, text[0] != '\0' ? text : NULL);
 }
 
+/* A node of the previous release may refuse the statement, and the instance is then shown without advice. */
+static const char *advise_on_old_build(struct context *context, uint64_t id, const char *refusal)
+{
+	struct slice rows;
+	if (try_json(context, SQL(SQL_FAILS_ON_OLD_BUILD, DECIMAL(id)), &rows) != 0)
+		return "";
+	JSON_EACH (row, rows) {
+		if (refusal[0] != '\0')
+			return "it fails with the old code, because a newer build has refused the move; deploy code "
+			       "that "
+			       "can replay it";
+		return cell_number(row, 0) != 0
+		               ? "it has failed with the old code; `workflow retry` tries the current build"
+		               : "a step fails with the old code; `workflow move` tries the current build";
+	}
+	return "";
+}
+
 int instance_options_load(struct context *context, uint64_t id, struct instance_options *ret_options)
 {
 	struct slice row = {0}, moves = {0}, kept = {0};
@@ -36,7 +54,10 @@ int instance_options_load(struct context *context, uint64_t id, struct instance_
 		.refusal = cell_text(context, row, 4),
 		.moves = moves.size != 0 ? cell_text(context, moves, 0) : "[]",
 		.moves_text = cell_text(context, moves, 1),
+		.old_build = "",
 	};
+	if (code == 0 && build[0] != '\0')
+		ret_options->old_build = advise_on_old_build(context, id, ret_options->refusal);
 	return code;
 }
 
@@ -102,6 +123,10 @@ size_t instance_options_add(const struct instance_options *options, const char *
 	if (options->refusal[0] != '\0') {
 		columns[count++] = "not_moved";
 		write_text(row, NULL, options->refusal);
+	}
+	if (options->old_build[0] != '\0') {
+		columns[count++] = "old_build";
+		write_text(row, NULL, options->old_build);
 	}
 	if (options->keep_id > 0) {
 		buffer_format(&text, "yes, with workflow %lld", options->keep_id);

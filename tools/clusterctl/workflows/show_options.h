@@ -5,12 +5,13 @@
 #include "base/json_writer.h"
 #include "command.h"
 
-#define OPTION_COLUMNS_MAX 7
+#define OPTION_COLUMNS_MAX 8
 
 struct instance_options {
 	const char *labels;                 /* a JSON object */
 	const char *build;                  /* JOB@VERSION; empty: no worker job runs it */
 	const char *refusal;                /* why it did not move to a newer build */
+	const char *old_build;              /* what to do if it fails on an old build; otherwise empty */
 	const char *moves, *moves_text;     /* its last moves, as a JSON array and for a table */
 	long long deadline_ms, forked_from; /* 0: none */
 	/* This is the id that was given to `workflow keep`. It is 0 if the instance is not kept, and -1 if the node

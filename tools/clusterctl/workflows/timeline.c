@@ -114,13 +114,28 @@ static void take_call(void *context, uint64_t ref, struct json_iterator *cells)
 	timeline->calls[timeline->count++] = call;
 }
 
+/* A node of release 0.11 refuses the newer statement to a token with a scope. */
+static bool may_read_round(struct context *context)
+{
+	struct slice rows;
+	char *sql = mem_format(SQL_TIMELINE_INSTANCE SQL_PAGE("id"), 0ull, 0ull);
+	int code = try_json(context, SQL(sql), &rows);
+	mem_free(sql);
+	return code != ERR_DENIED;
+}
+
 int timeline_load(struct timeline_source source, uint64_t id, enum timeline_values values,
                   struct timeline *ret_timeline)
 {
 	char sql[1000];
 	*ret_timeline = (struct timeline){0};
-	snprintf(sql, sizeof sql, SQL_TIMELINE_INSTANCE, (unsigned long long)id);
-	int code = read_pages(source, sql, "id", take_instance, ret_timeline);
+	int code = source.query == query_cluster ? need_client(source.context) : 0;
+	if (code != 0)
+		return code;
+	bool reads_round = source.query != query_cluster || may_read_round(source.context);
+	snprintf(sql, sizeof sql, reads_round ? SQL_TIMELINE_INSTANCE : SQL_TIMELINE_FIRST_ROUND,
+	         (unsigned long long)id);
+	code = read_pages(source, sql, "id", take_instance, ret_timeline);
 	if (code != 0)
 		return code;
 	if (ret_timeline->id == 0)

@@ -19,6 +19,7 @@
 #include "coordinator/state/instances/retry_versions.h"
 #include "coordinator/state/instances/starts.h"
 #include "coordinator/state/instances/types.h"
+#include "coordinator/state/jobs/job_moves.h"
 #include "records/unknown_id.h"
 
 #include <assert.h>
@@ -26,7 +27,7 @@
 
 #define FORK_CALLS_MAX 100000
 #define FORK_BYTES_MAX (64u << 20)
-#define LISTED_BYTES_MAX 200 /* of the results that a refusal names */
+#define LISTED_BYTES_MAX 200 /* of the results that a message names */
 
 static struct slice keep(struct fork *fork, struct slice text)
 {
@@ -86,21 +87,31 @@ static int check_files_kept(struct fork *fork)
 }
 
 /* The results of a .flow instance fit only its own version. Any other fork gets the newest one that takes its arguments. */
-static void choose_workflow(struct fork *fork, struct buffer *args)
+static void choose_workflow(struct fork *fork, struct buffer *args, struct error *why_not_newest)
 {
 	const struct catalog_instance *origin = &fork->origin;
 	const struct definition *own = registry_find(fork->machine->registry, origin->process, origin->version);
 	const struct code_command start = {.name = origin->process, .value = origin->args};
-	struct error ignored;
 	assert(own != NULL);
 	if (fork->from == 0 || own->duties != NULL)
-		fork->workflow = operation_resolve(fork->machine, &start, DEFINITION_WORKFLOW, args, &ignored);
+		fork->workflow = operation_resolve(fork->machine, &start, DEFINITION_WORKFLOW, args, why_not_newest);
 	if (fork->workflow != NULL && (fork->from == 0 || (fork->workflow->duties != NULL &&
 	                                                   (fork->workflow->step == NULL) == (own->step == NULL))))
 		return;
 	fork->workflow = own;
 	buffer_clear(args);
 	buffer_append_slice(args, origin->args);
+}
+
+/* An older version would repeat every step with the code that the user has meant to replace. */
+static void check_newest(struct fork *fork, const struct error *why)
+{
+	if (fork->machine->version >= FEATURE_ROUNDS && why->code != 0 &&
+	    fork->workflow != registry_find(fork->machine->registry, fork->workflow->name, 0))
+		*fork->answer = answer_error(ERR_CONFLICT,
+		                             "the newest version does not accept the arguments of workflow %" PRIu64
+		                             ": %s; start a new workflow, or use --force to run the older version %u",
+		                             fork->origin.id, why->text, fork->workflow->version);
 }
 
 /* Arguments without the value of `limit_by` belong to none of the workflow's queues. */
@@ -181,16 +192,20 @@ static bool had_effect(const struct fork_call *call)
 	return call->reused && slice_is(call->row.state, "done") && fork_has_effect(call->row.kind, call->row.process);
 }
 
+bool fork_list_effect(struct buffer *list, struct slice name, uint32_t ref)
+{
+	if (list->size >= LISTED_BYTES_MAX)
+		return false;
+	buffer_format(list, "%s%.*s (%u)", list->size != 0 ? ", " : "", SLICE_ARGS(utf8_cut(name, 40)), ref);
+	return true;
+}
+
 static void list_effects(const struct fork *fork, struct buffer *out)
 {
 	uint32_t unlisted = 0;
 	for (uint32_t ref = fork->first; ref < fork->from; ref++) {
 		const struct fork_call *call = fork_call(fork, ref);
-		if (had_effect(call) && out->size >= LISTED_BYTES_MAX)
-			unlisted++;
-		else if (had_effect(call))
-			buffer_format(out, "%s%.*s (%u)", out->size != 0 ? ", " : "",
-			              SLICE_ARGS(utf8_cut(call->row.process, 40)), ref);
+		unlisted += had_effect(call) && !fork_list_effect(out, call->row.process, ref);
 	}
 	if (unlisted != 0)
 		buffer_format(out, " and %u more", unlisted);
@@ -363,10 +378,22 @@ static void warn_of_newer_version(const struct fork *fork, struct buffer *warnin
 	              newest->version);
 }
 
-static struct text *join_warnings(const struct fork *fork, uint64_t id, struct buffer *warning)
+static void warn_of_old_build(const struct fork *fork, const struct running *running, struct buffer *warning)
+{
+	if (fork->machine->version >= FEATURE_ROUNDS && instance_is_on_old_build(fork->machine, running))
+		buffer_format(warning,
+		              "%sthe fork begins on build %u, that of its origin, and not on the current one; to run "
+		              "the current code, use `workflow move %" PRIu64
+		              "`, or `workflow retry` once it has failed",
+		              warning->size != 0 ? "; " : "", running->build->version, running->id);
+}
+
+static struct text *join_warnings(const struct fork *fork, const struct running *running, struct buffer *warning)
 {
 	warn_of_newer_version(fork, warning);
-	struct text *of_links = fork_warn_of_links(fork, id);
+	if (fork->from != 0)
+		warn_of_old_build(fork, running, warning);
+	struct text *of_links = fork_warn_of_links(fork, running->id);
 	if (of_links != NULL)
 		buffer_format(warning, "%s%.*s", warning->size != 0 ? "; " : "", SLICE_ARGS(text_slice(of_links)));
 	text_release(of_links);
@@ -382,15 +409,15 @@ static int create(struct fork *fork, struct slice args, struct buffer *warning, 
 		code = events_fork(machine, fork->origin.id, fork->from, running);
 	if (code == 0 && has_given_up(&fork->origin))
 		code = unhandled_pass_on(machine, fork->origin.id, buffer_slice(&fork->waits), running, error);
+	if (code == 0 && fork->from != 0)
+		code = instance_load_build(machine, running, fork->origin.id);
 	if (code != 0)
 		return code_catalog_error(machine, code, error);
 	running->knows_reuse = running->has_no_keys = false; /* Both follow from its origin. */
-	*fork->answer = (struct answer){.number = running->id, .text = join_warnings(fork, running->id, warning)};
+	*fork->answer = (struct answer){.number = running->id, .text = join_warnings(fork, running, warning)};
 	if (fork->from == 0)
 		return code_catalog_error(machine, running_begin_in_turn(machine, running), error);
-	code = instance_load_build(machine, running, fork->origin.id);
-	if (code == 0)
-		code = runs_code(running) ? fork_copy_function(fork, running) : fork_copy_flow(fork, running);
+	code = runs_code(running) ? fork_copy_function(fork, running) : fork_copy_flow(fork, running);
 	if (code == 0)
 		code = fork_copy_streams(fork, running);
 	if (code == 0)
@@ -426,6 +453,7 @@ int apply_fork(struct machine *machine, const Log__Entry *command, struct answer
 	struct fork fork = {.machine = machine, .from = command->fork->from_ref, .answer = ret_answer};
 	struct buffer args = BUFFER_EMPTY;
 	struct buffer warning = BUFFER_EMPTY;
+	struct error why_not_newest = {0};
 	int code = read_origin(&fork, command->fork->instance);
 	if (code == 0 && !is_refused(&fork) && command->fork->once)
 		code = check_not_forked(&fork);
@@ -433,7 +461,9 @@ int apply_fork(struct machine *machine, const Log__Entry *command, struct answer
 		code = check_files_kept(&fork);
 	code = code_catalog_error(machine, code, error);
 	if (code == 0 && !is_refused(&fork))
-		choose_workflow(&fork, &args);
+		choose_workflow(&fork, &args, &why_not_newest);
+	if (code == 0 && !is_refused(&fork) && fork.from == 0 && !command->fork->force)
+		check_newest(&fork, &why_not_newest);
 	if (code == 0 && !is_refused(&fork))
 		check_limit_by(&fork, buffer_slice(&args));
 	if (code == 0 && !is_refused(&fork))
@@ -441,7 +471,7 @@ int apply_fork(struct machine *machine, const Log__Entry *command, struct answer
 	if (code == 0 && !is_refused(&fork) && fork.from != 0)
 		code = plan(&fork, command->fork->force, &warning, error);
 	if (code == 0 && !is_refused(&fork) && fork.workflow->duties != NULL && has_given_up(&fork.origin))
-		code = code_catalog_error(machine, fork_plan_signals(&fork, command->fork->force), error);
+		code = code_catalog_error(machine, fork_plan_signals(&fork, command->fork->force, &warning), error);
 	if (code == 0 && !is_refused(&fork))
 		code = create(&fork, buffer_slice(&args), &warning, error);
 	buffer_finish(&warning);

@@ -55,6 +55,8 @@ static inline struct fork_call *fork_call(const struct fork *fork, uint32_t ref)
 int fork_read_calls(struct fork *fork, uint32_t first);
 /* Timers, signals and the values that an SDK records have no effect that could be undone or repeated. */
 bool fork_has_effect(struct slice kind, struct slice name);
+/* Adds an operation to a list for a message. Returns false if the list is full. */
+bool fork_list_effect(struct buffer *list, struct slice name, uint32_t ref);
 /* Returns false, and refuses the fork, if it would copy too much with these bytes. */
 bool fork_count_bytes(struct fork *fork, size_t bytes);
 /* Writes a call of the new instance. Unless it is `reused`, it loses its outcome, and is opened when the fork begins. */
@@ -64,8 +66,9 @@ int fork_write_call(struct fork *fork, const struct running *running, struct cat
 int fork_plan_flow(struct fork *fork, struct error *error);
 int fork_copy_flow(struct fork *fork, struct running *running);
 int fork_plan_function(struct fork *fork);
-/* Lists the `waits`. Without `force`, it refuses a fork that would handle their signals twice. */
-int fork_plan_signals(struct fork *fork, bool force);
+/* Lists the `waits`. Without `force`, it refuses a fork that would handle their signals twice. The warning gets the
+ * steps that have succeeded and that the fork repeats. */
+int fork_plan_signals(struct fork *fork, bool force, struct buffer *warning);
 int fork_copy_function(struct fork *fork, struct running *running);
 /* After the copy: the position in the fork's journal for one in the origin's, or 0 if that is before its last restart. */
 uint64_t fork_function_seq(const struct fork *fork, uint64_t seq);

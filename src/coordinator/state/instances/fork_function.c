@@ -124,6 +124,8 @@ int fork_plan_function(struct fork *fork)
 struct signal_plan {
 	struct fork *fork;
 	bool force;
+	struct buffer repeated;
+	uint32_t unlisted;
 };
 
 static bool note_outcome(void *context, const struct catalog_journal_row *row)
@@ -137,7 +139,10 @@ static bool note_outcome(void *context, const struct catalog_journal_row *row)
 	                        : row->name.size == 0 && json_kind(json_get(row->detail, "name")) != JSON_STRING;
 	if (slice_is(row->kind, "signal") && !is_empty)
 		buffer_append(&fork->waits, &row->ref, sizeof row->ref);
-	if (!plan->force && fork->waits.size != 0 && fork_has_effect(row->kind, row->name))
+	if (!fork_has_effect(row->kind, row->name))
+		return true;
+	plan->unlisted += !fork_list_effect(&plan->repeated, row->name, row->ref);
+	if (!plan->force && fork->waits.size != 0)
 		*fork->answer = answer_error(ERR_CONFLICT,
 		                             "a fork of workflow %" PRIu64
 		                             " would get its signals again, and repeat operation %u (%.*s), which has "
@@ -161,16 +166,24 @@ static int list_unread(struct fork *fork)
 	return code;
 }
 
-int fork_plan_signals(struct fork *fork, bool force)
+int fork_plan_signals(struct fork *fork, bool force, struct buffer *warning)
 {
+	struct signal_plan plan = {.fork = fork, .force = force};
 	struct code_numbers numbers;
 	if (fork->machine->version < FEATURE_ROUNDS)
 		return list_unread(fork);
 	int code = slice_is(fork->origin.state, "failed") ? code_read_numbers(fork->machine, fork->origin.id, &numbers)
 	                                                  : 0;
-	return code != 1 ? code
-	                 : catalog_journal(fork->machine->catalog, fork->origin.id, numbers.start_seq, false,
-	                                   note_outcome, &(struct signal_plan){fork, force});
+	if (code != 1)
+		return code;
+	code = catalog_journal(fork->machine->catalog, fork->origin.id, numbers.start_seq, false, note_outcome, &plan);
+	if (plan.unlisted != 0)
+		buffer_format(&plan.repeated, " and %u more", plan.unlisted);
+	if (plan.repeated.size != 0)
+		buffer_format(warning, "%sthe fork repeats these steps, which have succeeded: %s",
+		              warning->size != 0 ? "; " : "", buffer_string(&plan.repeated));
+	buffer_finish(&plan.repeated);
+	return code;
 }
 
 /* The fork never owns a child of its origin. It awaits one that goes on without its parent, and otherwise starts its own. */

@@ -263,6 +263,13 @@ bool instance_moves_automatically(const struct machine *machine, const struct ru
 	                             : !is_of_same_job(running->build, current) || takes_unasked(running, current);
 }
 
+bool instance_is_on_old_build(const struct machine *machine, const struct running *running)
+{
+	const struct build *own = build_find(machine, running->build);
+	const struct build *current = own != NULL ? machine_current_build(machine, own->definition->name) : NULL;
+	return current != NULL && current != own && build_worker_job(machine, own) != NULL;
+}
+
 bool instance_stays_behind(const struct machine *machine, const struct running *running)
 {
 	const struct build *own = build_find(machine, running->build);

@@ -1,4 +1,4 @@
-/* What a retry needs from job_moves.c to leave an instance on its build. Private to the state machine. */
+/* What a retry and a fork need from job_moves.c about the build of an instance. Private to the state machine. */
 #ifndef CLUSTERD_COORDINATOR_STATE_JOB_MOVES_H
 #define CLUSTERD_COORDINATOR_STATE_JOB_MOVES_H
 
@@ -8,5 +8,7 @@
 void instance_withdraw_move(struct machine *machine, struct running *running);
 /* Whether it belongs to an old build, and the current one would take it without being asked. */
 bool instance_moves_automatically(const struct machine *machine, const struct running *running);
+/* Whether the job of its build has another current build, although its own can still run it. */
+bool instance_is_on_old_build(const struct machine *machine, const struct running *running);
 
 #endif
