@@ -165,11 +165,11 @@ class OneCluster(CodeTest):
             op("fail", error="down", settled=0),
         )
         self.assertEqual(self.end(path)[0], "failed")
-        for members in ({}, {"from": 2}):
+        for members in ({}, {"from": 2, "force": True}):
             self.assertNotIn("a link", self.node.post(f"{path}/fork", members)["warning"])
         expected = f"link from operation 2 (link), which leads to workflow {origin} "
-        self.assertIn(expected, self.node.post(f"{path}/fork", {"from": 3})["warning"])
-        forked = self.node.ctl("workflow", "fork", str(origin), "--from", "3")
+        self.assertIn(expected, self.node.post(f"{path}/fork", {"from": 3, "force": True})["warning"])
+        forked = self.node.ctl("workflow", "fork", str(origin), "--from", "3", "--force")
         self.assertIn(expected, forked.stderr)
 
         fork = f"/v1/instances/{int(forked.stdout)}"

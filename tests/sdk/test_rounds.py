@@ -110,6 +110,8 @@ def test_a_fork_continues_the_round(node: Node, client: Client) -> None:
     assert shown["args"] == {"month": 2} or "$encoded" in shown["args"]["month"]
     broken.clear()
     client.wait(client.fork(instance))
+    with pytest.raises(APIError, match="has taken over the work.*--force"):
+        client.fork(instance)
     assert sent == [1, 2, 3]
 
 
@@ -122,6 +124,16 @@ def test_a_fork_gets_the_signals_of_the_round(client: Client, failing: str, expe
     client.fork(instance, force=failing == "b")
     assert ("which have succeeded: send (3)" in caplog.text) == (failing == "b")
     until(lambda: "".join(sent) == expected)
+
+
+def test_a_fork_gets_the_signals_of_a_terminated_origin(node: Node, client: Client) -> None:
+    instance = client.start(mailer, False, 0)
+    for mail in "ab":
+        client.signal(instance, "mail", mail)
+    until(lambda: "last" in str(client.waiting(instance)), 10)
+    control(node, "workflow", "terminate", str(instance))
+    client.signal(client.fork(instance), "last", "c")
+    until(lambda: sent == ["a", "b", "c"], 10)
 
 
 def test_a_retry_runs_beside_a_successor(client: Client) -> None:

@@ -75,6 +75,21 @@ static int check_not_forked(struct fork *fork)
 	return code;
 }
 
+/* The steps of a second fork have new idempotency keys, so nothing else would keep them from taking effect twice. */
+static int check_not_taken_over(struct fork *fork)
+{
+	uint64_t other = 0;
+	if (fork->machine->version < FEATURE_ROUNDS)
+		return 0;
+	int code = catalog_fork_in_force(fork->machine->catalog, fork->origin.id, &other);
+	if (other != 0)
+		*fork->answer = answer_error(ERR_CONFLICT,
+		                             "workflow %" PRIu64 " has taken over the work of workflow %" PRIu64
+		                             " after a fork; use --force to do that work again",
+		                             other, fork->origin.id);
+	return code;
+}
+
 static int check_files_kept(struct fork *fork)
 {
 	int released = catalog_files_are_released(fork->machine->catalog, fork->origin.id);
@@ -470,7 +485,10 @@ int apply_fork(struct machine *machine, const Log__Entry *command, struct answer
 		code = code_catalog_error(machine, check_rerun(&fork, buffer_slice(&args)), error);
 	if (code == 0 && !is_refused(&fork) && fork.from != 0)
 		code = plan(&fork, command->fork->force, &warning, error);
-	if (code == 0 && !is_refused(&fork) && fork.workflow->duties != NULL && has_given_up(&fork.origin))
+	bool continues = code == 0 && !is_refused(&fork) && fork.workflow->duties != NULL && has_given_up(&fork.origin);
+	if (continues && !command->fork->force)
+		code = code_catalog_error(machine, check_not_taken_over(&fork), error);
+	if (continues && code == 0 && !is_refused(&fork))
 		code = code_catalog_error(machine, fork_plan_signals(&fork, command->fork->force, &warning), error);
 	if (code == 0 && !is_refused(&fork))
 		code = create(&fork, buffer_slice(&args), &warning, error);

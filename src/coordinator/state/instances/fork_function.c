@@ -146,9 +146,10 @@ static bool note_outcome(void *context, const struct catalog_journal_row *row)
 		*fork->answer = answer_error(ERR_CONFLICT,
 		                             "a fork of workflow %" PRIu64
 		                             " would get its signals again, and repeat operation %u (%.*s), which has "
-		                             "succeeded after one of them; use `retry`, or `fork --from` a later "
+		                             "succeeded after one of them; use %s`fork --from` a later "
 		                             "operation, or --force to repeat it",
-		                             fork->origin.id, row->ref, SLICE_ARGS(row->name));
+		                             fork->origin.id, row->ref, SLICE_ARGS(row->name),
+		                             slice_is(fork->origin.state, "failed") ? "`retry`, or " : "");
 	return fork->answer->code == 0;
 }
 
@@ -169,12 +170,11 @@ static int list_unread(struct fork *fork)
 int fork_plan_signals(struct fork *fork, bool force, struct buffer *warning)
 {
 	struct signal_plan plan = {.fork = fork, .force = force};
-	struct code_numbers numbers;
+	struct code_numbers numbers = {.start_seq = FIRST_START_SEQ};
 	if (fork->machine->version < FEATURE_ROUNDS)
 		return list_unread(fork);
-	int code = slice_is(fork->origin.state, "failed") ? code_read_numbers(fork->machine, fork->origin.id, &numbers)
-	                                                  : 0;
-	if (code != 1)
+	int code = code_read_numbers(fork->machine, fork->origin.id, &numbers);
+	if (code < 0)
 		return code;
 	code = catalog_journal(fork->machine->catalog, fork->origin.id, numbers.start_seq, false, note_outcome, &plan);
 	if (plan.unlisted != 0)
