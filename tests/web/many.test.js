@@ -116,7 +116,7 @@ describe("many instances in the web UI", () => {
     await button("Fork from here").click();
     await button("Fork workflow").click();
     await shows("dialog [role=alert]", "may have undone these results: reserve (1)");
-    await input("Reuse them even if they may have been undone").check();
+    await input("Fork even if it reuses undone results or repeats work").check();
     await confirm("Fork workflow");
     await shows(".page-header .badge", "Completed");
     await shows(".values", `"${labels.hold}"`);

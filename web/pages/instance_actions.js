@@ -188,7 +188,7 @@ export function forkFields(ref) {
   return {
     element: [
       field("From the call", from, "The results before the call with this number are reused."),
-      h("label", { class: "check" }, force, "Reuse them even if they may have been undone"),
+      h("label", { class: "check" }, force, "Fork even if it reuses undone results or repeats work"),
     ],
     read: () => JSON.stringify({ from: from.value === "" ? undefined : Number(from.value), force: force.checked }),
   };

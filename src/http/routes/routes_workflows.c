@@ -549,7 +549,7 @@ const struct route workflow_routes[] = {
 	 .request = BODY(FORK), .response = "{id:integer,warning?:string}",
 	 .parameters = PARAMETERS(INSTANCE,
 		MEMBER("from", AS_NUMBER, "Reuse the results before the operation with this ref", .field = "from_ref"),
-		MEMBER("force", AS_BOOL, "Reuse them even if they may have been undone", .field = "force"))},
+		MEMBER("force", AS_BOOL, "Fork even if it reuses undone results or repeats work", .field = "force"))},
 	{"POST", "/v1/instances/{id}/retry", "retryInstance", "Resume a failed instance from its failed calls", handle_native,
 	 .request = BODY(RETRY), .response = "{warning?:string}",
 	 .parameters = PARAMETERS(INSTANCE,
