@@ -1,4 +1,4 @@
-# Scrapes three clusterd nodes. Run `clusterctl token create prometheus --role read >token` next to this file, and
+# Scrapes three clusterd nodes. Run `clusterctl token create prometheus --role view >token` next to this file, and
 # replace the targets with the nodes' HTTP addresses. For nodes with --tls-cert, add `scheme: https`.
 global:
   scrape_interval: 15s

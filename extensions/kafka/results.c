@@ -1,4 +1,4 @@
-/* Copies the workflow history to the Results topic, one page at a time: read the page, produce its events, wait until
+/* Copies the history of `default` to the Results topic, one page at a time: read the page, produce its events, wait until
  * the broker has all of them, and store the last seq in a replicated key. While the broker is unavailable, the backlog
  * therefore stays in the catalog and not in memory. Events are numbered without gaps, so a jump in seq shows that
  * retention deleted events before they could be published, or that the cluster was restored from a backup. The stored
@@ -145,6 +145,8 @@ static void list_messages(struct results *results, struct slice rows)
 		value_integer(event.key, &event.instance);
 		if (event.seq > last + 1)
 			add_message(results, (struct message){{"gap", 3}, .first_seq = last + 1, .seq = event.seq - 1});
+		if (slice_is(json_at(row, COLUMNS), "1")) /* It is of another namespace, so only the position moves. */
+			event.state = STORED;
 		add_message(results, event);
 		last = event.seq;
 	}

@@ -4,6 +4,7 @@
 #include "backup/backup.h"
 
 #include "base/duration.h"
+#include "client/client.h"
 #include "os/clock.h"
 #include "wire/crypto/digest.h"
 
@@ -24,8 +25,10 @@ static int connect_to_node(struct backup *backup)
 	struct clusterd_error failure;
 	options.addresses = backup->socket;
 	options.name = "backup";
-	return clusterd_client_create(&options, &backup->client, &failure) == 0 ? EXIT_SUCCESS
-	                                                                        : backup_fail("%s", failure.text);
+	if (clusterd_client_create(&options, &backup->client, &failure) != 0)
+		return backup_fail("%s", failure.text);
+	backup->client->has_all_namespaces = true;
+	return EXIT_SUCCESS;
 }
 
 /* This is what stands for a job's definition in the setting BACKUP_APPROVAL_SETTING. */

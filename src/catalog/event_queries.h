@@ -55,13 +55,19 @@
 	"  WHERE s.instance = pi_event.instance ORDER BY s.seq LIMIT 1)," \
 	" (SELECT key FROM pi_instance AS i WHERE i.id = pi_event.instance)) AS instance_key"
 
+/* The copy of an event outside `default` has this kind, because nothing else tells its namespace once its instance is gone. */
+#define FOREIGN_EVENT "foreign"
+#define EVENT_IS_FOREIGN "(SELECT instr(process, '~') > 0 FROM pi_instance AS i WHERE i.id = pi_event.instance)"
+
 /* The first ?2 events after ?1 with their keys, including those of deleted instances (tables/unpublished.h). While an
- * instance is being deleted, an event can be in both tables. */
+ * instance is being deleted, an event can be in both tables. The last column is 1 for an event outside `default`, which
+ * the bridge needs only to tell it from a gap. For the copies that release 0.11 has made, only their names can tell. */
 #define EVENTS_TO_PUBLISH \
-	EVENTS_OF_PAGE(INSTANCES_BY_END, EVENT_COLUMNS ", " EVENT_INSTANCE_KEY) \
+	EVENTS_OF_PAGE(INSTANCES_BY_END, EVENT_COLUMNS ", " EVENT_INSTANCE_KEY ", " EVENT_IS_FOREIGN) \
 	" AND position NOT IN (SELECT seq FROM unpublished_event)" \
-	" UNION ALL SELECT " EVENT_COLUMNS ", instance_key FROM unpublished_event WHERE seq > CAST(?1 AS INTEGER)" \
-	" ORDER BY seq LIMIT ?2"
+	" UNION ALL SELECT " EVENT_COLUMNS ", instance_key, kind = '" FOREIGN_EVENT "' OR EXISTS (SELECT 1 FROM namespace" \
+	"  WHERE instr(process, name || '~') = 1 OR instr(instance_key, name || '~') = 1)" \
+	" FROM unpublished_event WHERE seq > CAST(?1 AS INTEGER) ORDER BY seq LIMIT ?2"
 
 /* This item of `meta` is the seq of the last event before the state machine had version 12. The Kafka bridge of an older
  * release can have published only the calls up to that event. */

@@ -6,7 +6,7 @@
  * caller's namespace, and {text COLUMN} if it has such a key, queue, topic or project. {indexed COLUMN} is
  * {name COLUMN} for an index of schema13/namespaces.h.
  *
- * A table that is not listed is about the whole cluster, and appears empty to a confined token. */
+ * A table that is not listed is about the whole cluster, and a confined token that reads it is refused. */
 #ifndef CLUSTERD_CATALOG_NAMESPACE_LIST_H
 #define CLUSTERD_CATALOG_NAMESPACE_LIST_H
 
@@ -16,10 +16,18 @@
 #define OF_JOB VIA("job", "job", "{name o.name}")
 #define OF_TOPIC VIA("topic", "topic", "{text o.name}")
 #define OF_QUEUE VIA("call_queue", "queue", "{name o.process}")
+#define OF_OWN_UNIT \
+	"NOT calling_confined() OR t.hash IN (SELECT a.value ->> 'hash' FROM main.process AS o" \
+	" JOIN main.unit AS u ON u.id = o.unit, json_each(u.attachments) AS a WHERE {name o.name})"
 #define BY_NAME(X, table, column, is_of_all_work) X(table, "{name t." column "}", column, "", is_of_all_work)
 #define BY_TEXT(X, table, column) X(table, "{text t." column "}", column, "", false)
 #define BY_INSTANCE(X, table) X(table, OF_INSTANCE, "", "", false)
 #define BY_JOB(X, table) X(table, OF_JOB, "", "", true)
+
+/* The rows of `default` in the audit table have no prefix, and neither have those about the whole cluster. */
+#define IS_ACTION_ON_WORK \
+	"(instr(' allocation apply compose job process project queue register secret task volume workflow '," \
+	" ' ' || substr(t.action, 1, instr(t.action || ' ', ' '))) AND t.action <> 'workflow purge')"
 
 #define OPEN_TABLES " meta setting node node_restart call_indexing partition quota "
 
@@ -31,6 +39,7 @@
 #define NAMESPACE_TABLES(X) \
 	X("namespace", "t.name || '~' = calling_prefix() OR NOT calling_confined()", "", "", false) \
 	X("unit", "t.id IN (SELECT unit FROM main.process AS o WHERE {name o.name})", "", "", false) \
+	X("file", OF_OWN_UNIT, "", "", false) X("private_file", OF_OWN_UNIT, "", "", false) \
 	X("definition_reference", "{name t.name}", "name target", "", false) \
 	X("job_setting", "{name t.name}", "name", "setting value", false) \
 	X("rerun", "{name t.workflow}", "workflow process", "", false) \
@@ -77,8 +86,9 @@
 	X("project_service", "{name t.job_name}", "job_name project service", "reason", false) \
 	X("project_source", "{text t.project}", "project", "summary outcome", false) \
 	X("project_definition", "{name t.name}", "name project", "", false) \
-	X("problem_record", "NOT calling_confined() AND calling_prefix() = '' OR iif(t.instance, " OF_INSTANCE \
-	  ", iif(t.job, " OF_JOB ", calling_prefix() <> '' AND {text t.subject}))", "", "cause remedy", true)
+	X("problem_record", "sees_problem(t.kind, t.subject)", "", "subject cause remedy", true) \
+	X("audit", "{name t.object} AND (calling_prefix() <> '' OR NOT calling_confined() OR " IS_ACTION_ON_WORK ")", "", \
+	  "object", false)
 /* clang-format on */
 
 #endif

@@ -257,6 +257,8 @@ static int query_failure(struct query_reader *reader, int code, msec time_limit,
 	case SQLITE_TOOBIG:
 		return error_set(error, ERR_LIMIT, "the SQL text exceeds %d bytes or a value exceeds %d bytes: %s", SQL_SIZE_MAX,
 		                 VALUE_SIZE_MAX, message);
+	case SQLITE_PERM: /* A view has refused its viewer. */
+		return error_set(error, ERR_DENIED, "%s", message);
 	case SQLITE_ERROR:
 	case SQLITE_AUTH:
 	case SQLITE_MISMATCH:

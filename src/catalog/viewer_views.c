@@ -10,6 +10,7 @@
 #include "catalog/statement.h"
 #include "catalog/table_list.h"
 #include "records/name_patterns.h"
+#include "records/problem_owner.h"
 
 #include <string.h>
 #include <uthash.h>
@@ -188,7 +189,8 @@ static void namespace_table_write_condition(const struct namespace_table *table,
 {
 	const char *at = table->link;
 	if (at == NULL) {
-		buffer_append_string(sql, has_word(OPEN_TABLES, table->name) ? "" : "NOT calling_confined()");
+		if (!has_word(OPEN_TABLES, table->name))
+			buffer_format(sql, "reads_whole_cluster('%s')", table->name);
 		return;
 	}
 	buffer_append_char(sql, '(');
@@ -402,6 +404,32 @@ static void calling_confined(sqlite3_context *context, int, sqlite3_value **)
 	sqlite3_result_int(context, ((const struct query_viewer *)sqlite3_user_data(context))->is_confined);
 }
 
+/* An empty table would look like a fact. The call is constant, so SQLite makes it even if the table has no rows. */
+static void reads_whole_cluster(sqlite3_context *context, int, sqlite3_value **values)
+{
+	const struct query_viewer *viewer = sqlite3_user_data(context);
+	if (!viewer->is_confined) {
+		sqlite3_result_int(context, 1);
+		return;
+	}
+	char *text = mem_format("permission denied: the token is confined to the namespace %s, and the table %.*s is "
+	                        "about the whole cluster",
+	                        viewer->namespace, SLICE_ARGS(text_of(values[0])));
+	sqlite3_result_error(context, text, -1);
+	sqlite3_result_error_code(context, SQLITE_PERM);
+	mem_free(text);
+}
+
+/* The problems of the cluster are in `default`, unless the caller is confined. */
+static void sees_problem(sqlite3_context *context, int, sqlite3_value **values)
+{
+	const struct query_viewer *viewer = sqlite3_user_data(context);
+	struct slice subject = text_of(values[1]);
+	sqlite3_result_int(context,
+	                   slice_equal(problem_prefix(subject), prefix_of(context, (char[NAME_PREFIX_SIZE]){0})) &&
+	                           !(viewer->is_confined && problem_is_of_cluster(text_of(values[0]), subject)));
+}
+
 static void calling_person(sqlite3_context *context, int, sqlite3_value **)
 {
 	const struct query_viewer *viewer = sqlite3_user_data(context);
@@ -514,6 +542,8 @@ static int add_functions(sqlite3 *database, struct query_viewer *viewer)
 		void (*call)(sqlite3_context *context, int count, sqlite3_value **values);
 	} functions[] = {{"calling_prefix", 0, calling_prefix},
 	                 {"calling_confined", 0, calling_confined},
+	                 {"reads_whole_cluster", 1, reads_whole_cluster},
+	                 {"sees_problem", 2, sees_problem},
 	                 {"short_name", 1, short_name},
 	                 {"short_message", 1, short_message},
 	                 {"short_advice", 1, short_advice},

@@ -15,6 +15,11 @@ struct clusterd_client {
 	bool in_node;   /* it runs on the loop of the node that it asks, so it must never block */
 	bool welcomed;  /* or each address has failed; see clusterd_client_connect */
 	uint32_t users; /* watches, leases, contenders, workers */
+	/* It is a tool for the whole cluster; see NAMESPACE_ALL. */
+	bool has_all_namespaces;
+	/* If this is set, it sees each change before that is sent. An error that it returns ends the request. */
+	int (*check_change)(const struct clusterd_client *client, const Clusterd__Wire__Request *message,
+	                    struct error *error);
 };
 
 /* Takes the time for what is begun outside of a turn. */

@@ -32,18 +32,19 @@ static int read_file(const char *path, char ret_name[NAMESPACE_MAX + 1], struct 
 
 /* The file of another user, as in /tmp, must not redirect this user's commands. Ignoring it could send those
  * that are meant for staging to production. */
-static int find_file(char ret_name[NAMESPACE_MAX + 1], struct error *error)
+int namespace_of_directory(const char *directory, char ret_name[NAMESPACE_MAX + 1], struct error *error)
 {
 	char path[PATH_MAX + sizeof "/" NAMESPACE_FILE];
 	struct stat status;
-	for (char *end = getcwd(path, PATH_MAX) != NULL ? path + strlen(path) : NULL; end != NULL;
+	ret_name[0] = '\0';
+	for (char *end = realpath(directory, path) != NULL ? path + strlen(path) : NULL; end != NULL;
 	     *end = '\0', end = strrchr(path, '/')) {
 		memcpy(end, "/" NAMESPACE_FILE, sizeof "/" NAMESPACE_FILE);
 		if (stat(path, &status) != 0 || !S_ISREG(status.st_mode))
 			continue;
 		if (status.st_uid == geteuid())
 			return read_file(path, ret_name, error);
-		return error_set(error, ERR_INVALID,
+		return error_set(error, ERR_DENIED,
 		                 "%s belongs to another user; set CLUSTERD_NAMESPACE to choose a namespace", path);
 	}
 	return 0;
@@ -55,6 +56,8 @@ int namespace_choose(const char *given, char ret_name[NAMESPACE_MAX + 1], struct
 	ret_name[0] = '\0';
 	if (given != NULL)
 		return given[0] != '\0' ? take(slice_of(given), NULL, ret_name, error) : 0;
-	return variable != NULL && variable[0] != '\0' ? take(slice_of(variable), NAMESPACE_VARIABLE, ret_name, error)
-	                                               : find_file(ret_name, error);
+	if (variable != NULL && variable[0] != '\0')
+		return take(slice_of(variable), NAMESPACE_VARIABLE, ret_name, error);
+	int code = namespace_of_directory(".", ret_name, error);
+	return code == ERR_DENIED ? error->code = ERR_INVALID : code;
 }

@@ -4,7 +4,7 @@
 #include "client/own_allocation.h"
 #include "client/routing.h"
 #include "wire/message.h"
-#include "wire/request.h"
+#include "wire/request_changes.h"
 
 #include <sys/random.h>
 
@@ -537,6 +537,15 @@ static struct clusterd_request *begin(struct request_session *session, Clusterd_
 		message->consistency = client->consistency;
 	request->mobility = routing_mobility(message);
 	request->blocks = request_type_of(message)->blocks(message);
+	if (client->has_all_namespaces)
+		message->namespace_name = (char *)(uintptr_t)NAMESPACE_ALL;
+	else if (client->in_node && request_changes(message)) /* An extension takes its ids from outside. */
+		message->namespace_name = (char *)(uintptr_t)NAMESPACE_DEFAULT;
+	if (client->check_change != nullptr && request_changes(message) &&
+	    client->check_change(client, message, &request->why) != 0) {
+		doom(request);
+		return request;
+	}
 	if (!message_fits(FRAME_REQUEST, &message->base, payload)) {
 		error_set(&request->why, ERR_LIMIT,
 		          "the request is too large (limit %u bytes, or %u bytes excluding the value)", FRAME_SIZE_MAX,

@@ -5,7 +5,8 @@
 #include "executor/calls/kept_directories.h"
 #include "executor/tasks/task_namespace.h"
 #include "executor/tasks/task_personal.h"
-#include "wire/request.h"
+#include "records/personal_job.h"
+#include "wire/request_changes.h"
 
 /* Returns 0 for a request that names no task, which no personal token may make here. */
 static uint64_t allocation_of(const Clusterd__Wire__Request *request)
@@ -36,6 +37,13 @@ static bool admits_namespace(struct host *host, uint64_t connection, uint32_t st
                              const Clusterd__Wire__Request *request)
 {
 	char prefix[NAME_PREFIX_SIZE];
+	struct error error;
+	if (request_must_spare_personal_jobs(request) &&
+	    personal_name_is(allocations_job_name(host->allocations, allocation_of(request), 0))) {
+		error_set(&error, ERR_DENIED, EXCLUDES_PERSONAL_JOBS, request->caller->name);
+		gatherer_refuse(host->gatherer, connection, stream, error.code, error.text);
+		return false;
+	}
 	if (request->namespace_name[0] == '\0' || (request->caller != NULL && request->caller->user[0] != '\0') ||
 	    !names_foreign_task(host, request, namespace_prefix(request->namespace_name, prefix)))
 		return true;

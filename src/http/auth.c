@@ -10,6 +10,7 @@
 #include "wire/crypto/secret.h"
 
 #include "base/hex.h"
+#include "wire/file_rights.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -203,18 +204,34 @@ static bool starts_with(const char *text, const char *prefix)
 	return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
-/* The node checks the native requests. The metrics are the only route that reads its state without one. The jobs and keys
- * of backups are in `default`, so the queries of another namespace would report that there are no backups. */
+/* The node checks the namespace of the native requests. But the jobs and keys of backups are in `default`, so the queries
+ * of another namespace would report that there are no backups. */
+static bool check_backups(struct exchange *exchange, const struct credential *credential)
+{
+	const char *own = credential->scope.namespace;
+	if (exchange->route == NULL || !starts_with(exchange->route->path, "/v1/backups"))
+		return true;
+	if (namespace_has_prefix(own)) {
+		reply_problem(exchange, 403, "forbidden",
+		              "permission denied: token \"%s\" is confined to the namespace %s, which excludes backups",
+		              credential->name, own);
+		return false;
+	}
+	if (namespace_has_prefix(exchange->namespace) && strcmp(exchange->route->method, "GET") != 0) {
+		reply_invalid(exchange, "backups belong to the whole cluster; repeat this in the namespace default");
+		return false;
+	}
+	memcpy(exchange->namespace, own, sizeof exchange->namespace);
+	return true;
+}
+
 static bool check_confinement(struct exchange *exchange, const struct credential *credential)
 {
 	const char *own = credential->scope.namespace;
-	bool lacks_backups = exchange->route != NULL && starts_with(exchange->route->path, "/v1/backups") &&
-	                     strcmp(own, NAMESPACE_DEFAULT) != 0;
-	if (own[0] == '\0' ||
-	    (strcmp(own, exchange->namespace) == 0 && exchange->route != metrics_routes && !lacks_backups))
-		return true;
-	reply_problem(exchange, 403, "forbidden", "permission denied: token \"%s\" is confined to the namespace %s%s",
-	              credential->name, own, lacks_backups ? ", which excludes backups" : "");
+	if (own[0] == '\0' || strcmp(own, exchange->namespace) == 0)
+		return check_backups(exchange, credential);
+	reply_problem(exchange, 403, "forbidden", "permission denied: token \"%s\" is confined to the namespace %s",
+	              credential->name, own);
 	return false;
 }
 

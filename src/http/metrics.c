@@ -1,8 +1,10 @@
 /* Serves /metrics in the Prometheus text format. Most metrics are fields of the node's status under another name. Every
- * label has a fixed set of values, except the names of jobs, workflows and steps, whose numbers are limited. */
+ * label has a fixed set of values, except the names of jobs, workflows and steps, whose numbers are limited.
+ * A caller in a namespace gets only the series of that namespace's names. The others add up the work of all. */
 #include "base/json_reader.h"
 #include "http/internal.h"
 #include "node/metrics.h"
+#include "records/problem_owner.h"
 
 #define JOBS_MAX 1000
 
@@ -100,6 +102,30 @@ static const char *format_label(struct buffer *text, const char *label, const ch
 	return buffer_string(text);
 }
 
+/* Whether the caller sees the series of this stored name. An empty namespace stands for all. */
+static bool has_name(const char *namespace, struct slice name)
+{
+	return namespace[0] == '\0' ||
+	       (slice_equal(name_prefix(name), namespace_prefix(namespace, (char[NAME_PREFIX_SIZE]){0})) &&
+	        !slice_is(name, METRIC_OTHER_NAMES));
+}
+
+static struct slice shown_name(const char *namespace, struct slice name)
+{
+	return namespace[0] != '\0' ? name_short(name) : name;
+}
+
+static const char *label_of(struct buffer *text, const char *label, const char *namespace,
+                            const struct named_metrics *named)
+{
+	return format_label(text, label, shown_name(namespace, slice_of(named->name)).data);
+}
+
+/* Runs the next statement for each entry of the table that the caller sees. */
+#define EACH_NAMED(named, table, namespace)                                                      \
+	for (const struct named_metrics *named = (table); named != NULL; named = named->hh.next) \
+		if (has_name(namespace, slice_of(named->name)))
+
 /* A counter and a histogram that have a series for each name. */
 struct named_family {
 	const char *label;
@@ -108,24 +134,25 @@ struct named_family {
 	const char *histogram, *histogram_help;
 };
 
-static void write_named(struct buffer *out, const struct named_family *family, const struct named_metrics *table)
+static void write_named(struct buffer *out, const char *namespace, const struct named_family *family,
+                        const struct named_metrics *table)
 {
 	struct buffer text = BUFFER_EMPTY;
 	describe(out, family->counter, "counter", family->counter_help);
-	for (const struct named_metrics *named = table; named != NULL; named = named->hh.next) {
-		const char *label = format_label(&text, family->label, named->name);
+	EACH_NAMED(named, table, namespace)
+	{
+		const char *label = label_of(&text, family->label, namespace, named);
 		for (size_t i = 0; i < METRIC_OUTCOMES; i++)
 			buffer_format(out, "%s{%s,outcome=\"%s\"} %" PRIu64 "\n", family->counter, label,
 			              family->outcomes[i], named->outcomes[i]);
 	}
 	describe(out, family->histogram, "histogram", family->histogram_help);
-	for (const struct named_metrics *named = table; named != NULL; named = named->hh.next)
-		write_buckets(out, family->histogram, format_label(&text, family->label, named->name),
-		              &named->duration);
+	EACH_NAMED(named, table, namespace)
+	write_buckets(out, family->histogram, label_of(&text, family->label, namespace, named), &named->duration);
 	buffer_finish(&text);
 }
 
-static void write_by_name(struct buffer *out, const struct node_metrics *metrics)
+static void write_by_name(struct buffer *out, const char *namespace, const struct node_metrics *metrics)
 {
 	static const struct named_family workflows = {
 		"workflow",
@@ -151,9 +178,9 @@ static void write_by_name(struct buffer *out, const struct node_metrics *metrics
 		"clusterd_run_duration_seconds",
 		"The time from dispatching an attempt of a ctx.run to applying its result.",
 	};
-	write_named(out, &workflows, metrics->by_workflow);
-	write_named(out, &steps, metrics->by_step);
-	write_named(out, &runs, metrics->by_run);
+	write_named(out, namespace, &workflows, metrics->by_workflow);
+	write_named(out, namespace, &steps, metrics->by_step);
+	write_named(out, namespace, &runs, metrics->by_run);
 }
 
 static bool field_is(struct slice status, const char *field, const char *json)
@@ -236,35 +263,37 @@ static void write_work(struct buffer *out, const struct node *node)
 	                "The time from dispatching an attempt to applying its result.", &metrics->call_duration);
 }
 
-static void write_waits(struct buffer *out, struct node *node)
+static void write_waits(struct buffer *out, const char *namespace, struct node *node)
 {
 	struct buffer text = BUFFER_EMPTY;
-	write_gauge(out, "clusterd_calls_oldest_wait_seconds",
-	            "How long the oldest queued call has waited, on the leader.",
-	            (double)node_measure_waits(node) / 1000);
-	write_gauge(out, "clusterd_jobs_oldest_wait_seconds",
-	            "How long the oldest batch job that runs no step has waited to start, on the leader.",
-	            (double)node_longest_job_wait(node) / 1000);
+	msec longest = node_measure_waits(node);
+	if (namespace[0] == '\0') {
+		write_gauge(out, "clusterd_calls_oldest_wait_seconds",
+		            "How long the oldest queued call has waited, on the leader.", (double)longest / 1000);
+		write_gauge(out, "clusterd_jobs_oldest_wait_seconds",
+		            "How long the oldest batch job that runs no step has waited to start, on the leader.",
+		            (double)node_longest_job_wait(node) / 1000);
+	}
 	const struct named_metrics *table = node_metrics(node)->by_wait;
 	describe(out, "clusterd_step_calls_waiting", "gauge", "Calls of a step that wait to start, on the leader.");
-	for (const struct named_metrics *named = table; named != NULL; named = named->hh.next)
-		buffer_format(out, "clusterd_step_calls_waiting{%s} %" PRIu64 "\n",
-		              format_label(&text, "step", named->name), named->waiting);
+	EACH_NAMED(named, table, namespace)
+	buffer_format(out, "clusterd_step_calls_waiting{%s} %" PRIu64 "\n", label_of(&text, "step", namespace, named),
+	              named->waiting);
 	describe(out, "clusterd_step_oldest_wait_seconds", "gauge", "How long the oldest of them has waited.");
-	for (const struct named_metrics *named = table; named != NULL; named = named->hh.next)
-		buffer_format(out, "clusterd_step_oldest_wait_seconds{%s} %.3f\n",
-		              format_label(&text, "step", named->name), (double)named->longest_wait / 1000);
+	EACH_NAMED(named, table, namespace)
+	buffer_format(out, "clusterd_step_oldest_wait_seconds{%s} %.3f\n", label_of(&text, "step", namespace, named),
+	              (double)named->longest_wait / 1000);
 	buffer_finish(&text);
 }
 
-static void write_backlogs(struct buffer *out, struct node *node)
+static void write_backlogs(struct buffer *out, const char *namespace, struct node *node)
 {
 	struct buffer text = BUFFER_EMPTY;
 	node_measure_backlogs(node);
 	describe(out, "clusterd_workflow_backlog", "gauge", "Instances that are delayed or queued, on the leader.");
-	for (const struct named_metrics *named = node_metrics(node)->by_backlog; named != NULL;
-	     named = named->hh.next) {
-		const char *label = format_label(&text, "workflow", named->name);
+	EACH_NAMED(named, node_metrics(node)->by_backlog, namespace)
+	{
+		const char *label = label_of(&text, "workflow", namespace, named);
 		buffer_format(out, "clusterd_workflow_backlog{%s,phase=\"delayed\"} %" PRIu64 "\n", label,
 		              named->delayed);
 		buffer_format(out, "clusterd_workflow_backlog{%s,phase=\"queued\"} %" PRIu64 "\n", label,
@@ -280,7 +309,7 @@ static void write_events(struct buffer *out, const struct node *node)
 }
 
 /* No character in the name of a job needs escaping. */
-static void write_jobs(struct buffer *out, const struct node *node)
+static void write_jobs(struct buffer *out, const char *namespace, const struct node *node)
 {
 	static const char *const families[][2] = {
 		{"clusterd_job_tasks_desired", "Tasks that a service or system job should have."},
@@ -297,9 +326,9 @@ static void write_jobs(struct buffer *out, const struct node *node)
 		for (const struct job_metrics *job = jobs; job < jobs + count; job++) {
 			const int64_t values[] = {job->desired, job->healthy, job->failures, job->last_failed,
 			                          job->last_success_ms / 1000};
-			if (job->periodic == (family >= 3))
+			if (job->periodic == (family >= 3) && has_name(namespace, job->name))
 				buffer_format(out, "%s{name=\"%.*s\"} %" PRId64 "\n", families[family][0],
-				              SLICE_ARGS(job->name), values[family]);
+				              SLICE_ARGS(shown_name(namespace, job->name)), values[family]);
 		}
 	}
 	write_gauge(out, "clusterd_jobs_omitted", "Jobs without metrics of their own, because there are too many.",
@@ -307,7 +336,7 @@ static void write_jobs(struct buffer *out, const struct node *node)
 	mem_free(jobs);
 }
 
-static void write_usage(struct buffer *out, struct slice usage)
+static void write_usage(struct buffer *out, const char *namespace, struct slice usage)
 {
 	/* The list and member of the response, the metric, and its help. */
 	static const char *const families[][4] = {
@@ -318,21 +347,28 @@ static void write_usage(struct buffer *out, struct slice usage)
 		{"jobs", "memory", "clusterd_job_memory_bytes", "Memory that a job's tasks use on this node."},
 		{"jobs", "disk", "clusterd_job_disk_bytes", "The size of a job's files and volumes on this node."},
 	};
+	struct buffer name = BUFFER_EMPTY;
 	for (size_t i = 0; i < sizeof families / sizeof *families; i++) {
+		bool is_of_job = strcmp(families[i][0], "jobs") == 0;
+		if (!is_of_job && namespace[0] != '\0')
+			continue;
 		describe(out, families[i][2], "gauge", families[i][3]);
 		JSON_EACH (row, json_get(usage, families[i][0])) {
-			struct slice job = json_get(row, "job");
+			struct slice job = slice_of(json_text(json_get(row, "job"), &name));
 			struct slice value = json_get(row, families[i][1]);
-			buffer_append_string(out, families[i][2]);
-			if (json_kind(job) == JSON_STRING)
-				buffer_format(out, "{name=%.*s}", SLICE_ARGS(job));
-			buffer_format(out, " %.*s\n", SLICE_ARGS(value));
+			if (!is_of_job)
+				buffer_format(out, "%s %.*s\n", families[i][2], SLICE_ARGS(value));
+			else if (has_name(namespace, job))
+				buffer_format(out, "%s{name=\"%.*s\"} %.*s\n", families[i][2],
+				              SLICE_ARGS(shown_name(namespace, job)), SLICE_ARGS(value));
 		}
 	}
+	buffer_finish(&name);
 }
 
 struct problem_series {
 	struct buffer *out;
+	const char *namespace;
 	bool of_acknowledgements;
 	size_t count;
 };
@@ -343,11 +379,12 @@ static void write_problem_series(const struct problem_series *series, const stru
 	msec time = series->of_acknowledgements ? row->acknowledged_until_ms : row->since_ms;
 	if (row->ended_ms != 0 || (series->of_acknowledgements && time == 0))
 		return;
-	char *subject = mem_format("%.*s", SLICE_ARGS(row->subject));
+	struct buffer subject = BUFFER_EMPTY;
+	namespace_omit(namespace_prefix(series->namespace, (char[NAME_PREFIX_SIZE]){0}), row->subject, &subject);
 	buffer_format(series->out, "clusterd_problem_%s_seconds{kind=\"%.*s\",%s,severity=\"%.*s\"} %" PRId64 "\n",
 	              series->of_acknowledgements ? "acknowledged_until" : "start_time", SLICE_ARGS(row->kind),
-	              format_label(&label, "subject", subject), SLICE_ARGS(row->severity), time / 1000);
-	mem_free(subject);
+	              format_label(&label, "subject", buffer_string(&subject)), SLICE_ARGS(row->severity), time / 1000);
+	buffer_finish(&subject);
 	buffer_finish(&label);
 }
 
@@ -355,42 +392,38 @@ static void write_problem(void *context, const struct problem_row *row)
 {
 	struct problem_series *series = context;
 	struct problem_row alias;
+	struct slice prefix = namespace_prefix(series->namespace, (char[NAME_PREFIX_SIZE]){0});
+	if (series->namespace[0] != '\0' &&
+	    (!slice_equal(problem_prefix(row->subject), prefix) || problem_is_of_cluster(row->kind, row->subject)))
+		return;
 	series->count += row->ended_ms == 0;
 	write_problem_series(series, row);
 	if (problem_row_alias(row, &alias))
 		write_problem_series(series, &alias);
 }
 
-static void write_problems(struct buffer *out, const struct node *node)
+static void write_problems(struct buffer *out, const char *namespace, const struct node *node)
 {
-	struct problem_series series = {.out = out};
+	struct problem_series series = {.out = out, .namespace = namespace};
 	describe(out, "clusterd_problem_acknowledged_until_seconds", "gauge", "Until when a problem is acknowledged.");
-	node_visit_problems(node, write_problem, &(struct problem_series){.out = out, .of_acknowledgements = true});
+	node_visit_problems(node, write_problem, &(struct problem_series){out, namespace, .of_acknowledgements = true});
 	describe(out, "clusterd_problem_start_time_seconds", "gauge", "When each problem of the cluster began.");
 	if (node_visit_problems(node, write_problem, &series))
 		write_gauge(out, "clusterd_problems", "Problems of the cluster, on a server that is ready.",
 		            (double)series.count);
-	write_histogram(out, "clusterd_problem_search_duration_seconds", "The time that the leader takes to find them.",
-	                &node_metrics(node)->problem_looks);
 }
 
-static void reply_metrics(struct exchange *exchange, const Clusterd__Wire__Response *response, struct slice payload)
+static void write_node(struct buffer *out, const struct http *http, struct slice status)
 {
-	(void)response;
 	static const char *const classes[] = {"2xx", "3xx", "4xx", "5xx"};
-	const struct http *http = exchange->http;
-	struct buffer *out = &exchange->out;
-	write_status(out, payload);
-	write_versions(out, payload);
-	write_extensions(out, payload);
+	write_status(out, status);
+	write_versions(out, status);
+	write_extensions(out, status);
 	write_work(out, http->node);
-	write_waits(out, http->node);
-	write_backlogs(out, http->node);
 	write_events(out, http->node);
-	write_by_name(out, node_metrics(http->node));
-	write_jobs(out, http->node);
-	write_usage(out, buffer_slice(http->options.usage));
-	write_problems(out, http->node);
+	write_histogram(out, "clusterd_problem_search_duration_seconds",
+	                "The time that the leader takes to find the problems.",
+	                &node_metrics(http->node)->problem_looks);
 	write_histogram(out, "clusterd_raft_fsync_duration_seconds",
 	                "The time to write and sync a batch of log entries.", http->options.sync_times);
 	write_histogram(out, "clusterd_raft_apply_duration_seconds",
@@ -404,6 +437,21 @@ static void reply_metrics(struct exchange *exchange, const Clusterd__Wire__Respo
 	write_gauge(out, "clusterd_http_event_streams", "Open event streams.",
 	            (uint32_t)http->pools.event_streams.used);
 	write_gauge(out, "clusterd_http_workers", "Workers that poll this node over HTTP.", workers_count(http));
+}
+
+static void reply_metrics(struct exchange *exchange, const Clusterd__Wire__Response *, struct slice payload)
+{
+	const struct http *http = exchange->http;
+	const char *namespace = exchange->namespace;
+	struct buffer *out = &exchange->out;
+	if (namespace[0] == '\0')
+		write_node(out, http, payload);
+	write_waits(out, namespace, http->node);
+	write_backlogs(out, namespace, http->node);
+	write_by_name(out, namespace, node_metrics(http->node));
+	write_jobs(out, namespace, http->node);
+	write_usage(out, namespace, buffer_slice(http->options.usage));
+	write_problems(out, namespace, http->node);
 	reply_bytes(exchange, 200, "text/plain; version=0.0.4; charset=utf-8", buffer_slice(out));
 }
 
@@ -416,7 +464,7 @@ static void get_metrics(struct exchange *exchange)
 /* clang-format off */
 const struct route metrics_routes[] = {
 	{"GET", "/metrics", "getMetrics", "Read this node's metrics in the Prometheus text format", get_metrics,
-	 .request = BODY(STATUS), .permission = PERMISSION_READ, .response = "text/plain"},
+	 .request = BODY(STATUS), .permission = PERMISSION_VIEW, .response = "text/plain"},
 	{.method = NULL},
 };
 /* clang-format on */

@@ -497,16 +497,16 @@ static bool admit(struct exchange *exchange, const char *path)
 	       check_cluster(exchange) && ((route != NULL && route->is_public) || auth_check_token(exchange));
 }
 
-/* Takes /ns/NAME off the front of /ns/NAME/v1/…, and returns the rest. */
+/* Takes /ns/NAME off the front of /ns/NAME/v1/… and of /ns/NAME/metrics, and returns the rest. */
 static const char *take_namespace(struct exchange *exchange, const char *path)
 {
 	struct slice name = name_without_prefix(SLICE("/ns/"), slice_of(path));
 	name.size = strcspn(name.data, "/");
 	const char *rest = name.data + name.size;
-	if (name.data == path || strncmp(rest, "/v1/", strlen("/v1/")) != 0 || namespace_check(name, NULL) != 0)
+	bool has_namespaces = strncmp(rest, "/v1/", strlen("/v1/")) == 0 || strcmp(rest, "/metrics") == 0;
+	if (name.data == path || !has_namespaces || namespace_check(name, NULL) != 0)
 		return path;
-	if (strncmp(rest, "/v1/backups", strlen("/v1/backups")) != 0) /* Backups belong to the whole cluster. */
-		memcpy(exchange->namespace, name.data, name.size);
+	memcpy(exchange->namespace, name.data, name.size);
 	return rest;
 }
 

@@ -23,6 +23,7 @@
 /* Each of these has a row, with a text, if what it says is true. */
 #define CLUSTER_IS_PAUSED "SELECT name FROM setting WHERE name = 'paused' AND value = 'true'"
 #define NODE_IS_ALIVE "SELECT name FROM node WHERE name = ?1 AND state = 'alive'"
+#define NAMESPACE_EXISTS "SELECT name FROM namespace WHERE name = ?1"
 #define SECRET_EXISTS "SELECT name FROM secret WHERE name = ?1"
 
 /* The value of the setting, the key, or the fact about the catalog with the name ?1. */

@@ -13,6 +13,8 @@
 #define NOTICE_UNDELIVERED "(SELECT min(instance) FROM queue_entry WHERE queue = '" NOTICE_QUEUE "')"
 
 #define LOST_REPLICA_PROBLEM "SELECT remedy FROM problem WHERE kind = 'replica_lost' AND subject = ?1"
+/* Only the views of a namespace have this function. The result is empty in `default`. */
+#define CALLING_NAMESPACE "SELECT rtrim(calling_prefix(), '~')"
 #define NOTICE_STATE "SELECT " NOTICE_RECEIVER ", " NOTICE_UNDELIVERED
 #define HEARTBEAT_JOB_ID "SELECT " HEARTBEAT_ID
 #define NOTICE_STATUS \

@@ -2,6 +2,8 @@
 #include "records/namespace.h"
 
 #include "base/utf8.h"
+#include "records/namespace_advice.h"
+#include "records/problem_owner.h"
 
 #include <stdint.h>
 #include <stdio.h>
@@ -119,7 +121,7 @@ static bool begins_command(struct slice text, const char *commands)
 	return false;
 }
 
-/* These commands refuse a namespace, and take the stored names of all. */
+/* Messages keep the stored names in these commands. The journals of workflows have such messages, so the list is fixed. */
 #define WITH_STORED_NAMES "backup,host-path,volume move,file list,workflow purge,link revoke --all,"
 #define WITH_SHORT_NAMES                                                                                          \
 	"allocation,apply,compose,deploy,exec,job,kv,link,logs,problems,process,project,queue,secret,top,volume," \
@@ -167,12 +169,47 @@ void namespace_omit(struct slice prefix, struct slice text, struct buffer *out)
 	}
 }
 
+/* Returns the prefix of the command's first stored name, which has the form of a problem's subject. A person needs no
+ * option, so the prefix of a person does not count. */
+static struct slice prefix_in_command(struct slice command)
+{
+	for (size_t at = 1; at < command.size; at++) {
+		struct slice prefix = problem_prefix((struct slice){command.data + at, command.size - at});
+		bool begins_word = command.data[at - 1] == ' ' || command.data[at - 1] == '\'';
+		if (begins_word && prefix.size != 0 && !namespace_is_personal(prefix))
+			return prefix;
+	}
+	return SLICE("");
+}
+
+void namespace_resolve_advice(struct slice text, struct buffer *out)
+{
+	for (const char *at; text.size != 0 && (at = memmem(text.data, text.size, PROGRAM, strlen(PROGRAM))) != NULL;) {
+		buffer_append(out, text.data, (size_t)(at - text.data));
+		text = (struct slice){at, text.size - (size_t)(at - text.data)};
+		struct slice command = {at, command_size(text)};
+		struct slice words = name_without_prefix(SLICE(PROGRAM), command);
+		struct slice prefix = begins_command(command, WITH_SHORT_NAMES "backup restore,")
+		                              ? prefix_in_command(command)
+		                              : SLICE("");
+		buffer_append_string(out, PROGRAM);
+		if (prefix.size != 0) {
+			buffer_format(out, "--namespace %.*s ", SLICE_ARGS(name_namespace(prefix)));
+			namespace_omit(prefix, words, out);
+		}
+		text = name_without_prefix(prefix.size != 0 ? command : SLICE(PROGRAM), text);
+	}
+	buffer_append_slice(out, text);
+}
+
 /* Only its own user works in the namespace of a person, with a token that chooses it. */
 void namespace_shorten_advice(struct slice prefix, struct slice text, struct buffer *out)
 {
-	struct buffer plain = BUFFER_EMPTY;
-	namespace_omit(prefix, text, namespace_is_personal(prefix) ? out : &plain);
+	struct buffer resolved = BUFFER_EMPTY, plain = BUFFER_EMPTY;
+	namespace_resolve_advice(text, &resolved);
+	namespace_omit(prefix, buffer_slice(&resolved), namespace_is_personal(prefix) ? out : &plain);
 	namespace_advise(name_namespace(prefix), buffer_slice(&plain), out);
+	buffer_finish(&resolved);
 	buffer_finish(&plain);
 }
 

@@ -1,5 +1,6 @@
 /* The properties of requests, from the rows of request_table.h. */
 #include "wire/request.h"
+#include "wire/request_changes.h"
 #include "base/json.h"
 #include "proto/request_fields.h"
 #include "proto/wire_versions.h"
@@ -102,6 +103,41 @@ enum request_permission request_permission(const Clusterd__Wire__Request *reques
 	    request->inspect->what_case == CLUSTERD__WIRE__INSPECT__WHAT_PROCESS && request->inspect->process->files)
 		return PERMISSION_READ_OR_WORK;
 	return request_type_of(request)->permission;
+}
+
+static bool reads_volume(const Clusterd__Wire__VolumeFiles *body)
+{
+	return body->action == CLUSTERD__WIRE__VOLUME_ACTION__VOLUME_MEASURE ||
+	       body->action == CLUSTERD__WIRE__VOLUME_ACTION__VOLUME_EXPORT ||
+	       body->action == CLUSTERD__WIRE__VOLUME_ACTION__VOLUME_IMPORT_STATE ||
+	       body->action == CLUSTERD__WIRE__VOLUME_ACTION__VOLUME_FIND_PATH;
+}
+
+/* A node cannot tell what the methods of other extensions do. */
+static bool reads_store(const Clusterd__Wire__CallService *call)
+{
+	return strcmp(call->service, "store") == 0 &&
+	       (strcmp(call->method, "get") == 0 || strcmp(call->method, "backup") == 0);
+}
+
+bool request_changes(const Clusterd__Wire__Request *request)
+{
+	switch (request->body_case) {
+	case BODY(CREATE_LINK): /* A link is not stored, but it grants a right. */
+		return true;
+	case BODY(FETCH_STEP):
+	case BODY(FETCH_TASK_FILES):
+	case BODY(CONTINUE_VOLUME): /* The request that has begun the transfer decides. */
+		return false;
+	case BODY(BEGIN_VOLUME):
+	case BODY(PREPARE_VOLUME):
+		return !reads_volume(request->begin_volume); /* The two share a message. */
+	case BODY(CALL_SERVICE):
+		return request_permission(request) != PERMISSION_READ && !reads_store(request->call_service);
+	default:
+		const struct request_type *type = request_type_of(request);
+		return type->kind != REQUEST_READ && !token_role_allows(TOKEN_ROLE_READ, type->permission);
+	}
 }
 
 unsigned request_tokens_of_scope(const struct credential *credential)

@@ -63,9 +63,10 @@
 	X(FORK, WRITE, LEADER, WRITE, NAMESPACE, FOR_CLIENTS | FOR_PIPELINE, never, request_fork, \
 	  (INSTANCE(instance)), .starts_work = true, .scope_admits = scope_may_fork) \
 	X(PURGE, WRITE, LEADER, ADMIN, CLUSTER, FOR_ROLES, never, request_purge, (), .frees_space = true, \
-	  .audit = {"workflow purge", NULL}, .changes_all_namespaces = true) \
-	X(ACKNOWLEDGE_PROBLEM, WRITE, LEADER, WRITE, ANYWHERE, FOR_ROLES, never, request_acknowledge_problem, \
-	  (PLAIN(kind, subject)), .frees_space = true, .audit = {"problems acknowledge", "subject"}) \
+	  .audit = {"workflow purge", NULL}) \
+	X(ACKNOWLEDGE_PROBLEM, WRITE, LEADER, WRITE, NAMESPACE, FOR_ROLES, never, request_acknowledge_problem, \
+	  (TEXT(subject) PLAIN(kind)), .frees_space = true, .audit = {"problems acknowledge", "subject"}, \
+	  .cluster_part = cluster_part_problem) \
 	X(SET_QUEUE_LIMIT, WRITE, LEADER, WRITE, NAMESPACE, FOR_PIPELINE, never, request_set_queue_limit, \
 	  (TEXT(pattern)), .audit = {"queue limit", "pattern"}) \
 	X(PAUSE_PROCESS, WRITE, LEADER, WRITE, NAMESPACE, FOR_PIPELINE, never, request_pause_process, (NAME(name)), \
@@ -185,9 +186,9 @@
 	  .service = HOST_COPIES) \
 	X(CHECK_COPIES, READ, NAMED_NODE, ADMIN, CLUSTER, FOR_ROLES, never, request_local, (PLAIN(node, index)), \
 	  .service = HOST_COPIES) \
-	X(ADOPT_HOST_PATH, WRITE, LEADER, ADMIN, CLUSTER, FOR_ROLES, never, request_change_host_path, \
+	X(ADOPT_HOST_PATH, WRITE, LEADER, ADMIN, ANYWHERE, FOR_ROLES, never, request_change_host_path, \
 	  (PLAIN(member, path)), .audit = {"host-path adopt", "path"}) \
-	X(FORGET_HOST_PATH, WRITE, LEADER, ADMIN, CLUSTER, FOR_ROLES, never, request_change_host_path, (), \
+	X(FORGET_HOST_PATH, WRITE, LEADER, ADMIN, ANYWHERE, FOR_ROLES, never, request_change_host_path, (), \
 	  .frees_space = true, .audit = {"host-path forget", "path"}) \
 	X(FORGET_REPLICA, CONTROL, LEADER, ADMIN, CLUSTER, FOR_ROLES, never, request_forget_replica, (PLAIN(member)), \
 	  .audit = {"store forget", "member"}) \
@@ -220,7 +221,7 @@
 	X(CHECK_LINK, READ, CONSISTENT, READ, CLUSTER, FOR_LINK, never, request_check_link, ()) \
 	X(REVOKE_LINKS, WRITE, LEADER, ADMIN, NAMESPACE, FOR_ROLES, never, request_revoke_links, \
 	  (INSTANCE(instance) NAME(workflow) CHECKED(link, issuer)), .frees_space = true, \
-	  .audit = {"link revoke", NULL}, .cluster_part = cluster_part_links, .changes_all_namespaces = true) \
+	  .audit = {"link revoke", NULL}, .cluster_part = cluster_part_links) \
 	X(GET_LINK_URL, READ, THIS_NODE, READ, NAMESPACE, FOR_APP, never, request_local, (), .service = HOST_LOGIN) \
 	/* Jobs */ \
 	X(DISPATCH_JOB, WRITE, LEADER, WRITE, NAMESPACE, FOR_ROLES, never, request_dispatch_job, \
@@ -256,8 +257,8 @@
 	X(CHANGE_VOLUME, WRITE, LEADER, ADMIN, NAMESPACE, FOR_ROLES, never, request_change_volume, \
 	  (NAME(job, name) PLAIN(move_to, stamp)), .frees_space = true, .audit = {"volume forget", "job"}) \
 	X(PLAN_MOVE, READ, LEADER, READ, STORED, FOR_ROLES, never, request_plan_move, (PLAIN(job, name, to))) \
-	X(MOVE_VOLUMES, WRITE, LEADER, ADMIN, STORED, FOR_ROLES, never, request_move_volumes, (PLAIN(id, to, job)), \
-	  .frees_space = true, .audit = {"volume move", "job"}) \
+	X(MOVE_VOLUMES, WRITE, LEADER, ADMIN, STORED, FOR_ROLES, never, request_move_volumes, \
+	  (NAME(job) PLAIN(id, to)), .frees_space = true, .audit = {"volume move", "job"}) \
 	X(CREATE_VOLUME, WRITE, LEADER, WRITE, NAMESPACE, FOR_ROLES, never, request_create_volume, (), \
 	  .audit = {"volume create", "name"}) \
 	X(PREPARE_VOLUME, CONTROL, NAMED_NODE, WRITE, NAMESPACE, FOR_ROLES, never, request_prepare_volume, \
@@ -290,7 +291,7 @@
 	X(DELETE_TASK_FILES, CONTROL, NAMED_NODE, WRITE, NAMESPACE, FOR_ROLES, never, request_local, \
 	  (CHECKED(job, allocations) PLAIN(node)), .service = HOST_VOLUMES, .frees_space = true, \
 	  .audit = {"job files --delete", "job"}) \
-	X(READ_USAGE, READ, NAMED_NODE, READ, CLUSTER, FOR_ROLES, never, request_local, \
+	X(READ_USAGE, READ, NAMED_NODE, READ, NAMESPACE, FOR_ROLES, never, request_local, \
 	  (NAME(job) PLAIN(node, node_name)), .service = HOST_LOGS) \
 	/* scope_files.c checks which files a scope may find, claim, open and read. */ \
 	X(FIND_FILE, READ, THIS_NODE, READ_OR_WORK, NAMESPACE, FOR_SCOPES | FOR_PIPELINE, never, request_local, \

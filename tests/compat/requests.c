@@ -166,7 +166,7 @@ static char *describe_properties(struct node *node, const struct probe *probe)
 	static const char *const kinds[] = {"read", "write", "control"};
 	static const char *const routes[] = {"leader", "consistent", "any server", "this node", "named node"};
 	const struct request_type *type = request_type_of(probe->request);
-	struct buffer text = BUFFER_EMPTY;
+	struct buffer text = BUFFER_EMPTY, object = BUFFER_EMPTY;
 	buffer_format(&text, "%s, %s%s; roles:", kinds[type->kind], routes[type->route],
 	              type->blocks(probe->request) ? ", blocks" : "");
 	for (enum token_role role = TOKEN_ROLE_READ; role <= TOKEN_ROLE_VIEW; role++) {
@@ -175,7 +175,8 @@ static char *describe_properties(struct node *node, const struct probe *probe)
 	}
 	Log__Audit audit = audit_describe(
 		&(struct request){.node = node, .message = probe->request, .payload = probe->payload}, &LOG_AUDIT(),
-		NULL);
+		&object);
+	buffer_finish(&object);
 	if (audit.action.len != 0)
 		buffer_format(&text, "; audit: %.*s", SLICE_ARGS(to_slice(audit.action)));
 	return keep(&text);

@@ -3,7 +3,8 @@
 Three namespaces have the same things under the same names. Those of `other` also have markers in their values, and
 there are more with markers in their names. No request contains a marker, so none may appear in a response, unless the
 caller may read all namespaces. Each request goes out twice: with the caller's own names and ids, and with those of
-`other`. It must work or be refused with a cause, and must leave `other` as it is.
+`other`. It must work or be refused with a cause, and must leave `other` as it is. A caller without a namespace may use
+the ids of `other`, so it gets only the stored names.
 
 boundaries.txt records who is not denied each request. After an intended change, run this with REWRITE=1.
 """
@@ -38,8 +39,6 @@ ROWS = {
 NAME, VALUE = "MarkedName", "MarkedValue"
 DENIED, NOT_FOUND = -16, -8
 FAULTS = {-1, -3, -11, -14, -15}  # These codes mean that the node has failed or has not answered.
-# These routes are about the whole cluster, although their requests are not.
-OF_CLUSTER = {"getMetrics", "listAudit"}
 # These would end the node, so they go only to the callers that must be denied them.
 ENDING = {"leave", "hand_over_files"}
 # The fields and parameters without an entry stay empty.
@@ -58,6 +57,7 @@ EXTRA: dict[str, dict[str, Any]] = {
     "read_output": {"prepared_of_job": ""},
     "describe_image": {"name": ""},
     "begin_exec": {"exec": 5, "argv": ["true"]},
+    "acknowledge_problem": {"kind": "job_failed", "subject": "web"},
     "emit": {"key": ""},
     "prune_job": {"keep": 1},
     "read_chunks": {"stream": "tokens"},
@@ -229,7 +229,7 @@ class Boundaries(NodeTest):
             subject = path.split("/")[2]
             if found[1] == "id":
                 return str(self.ids[namespace].get(subject[:-1], 1))
-            if found[1] == "job" and prefix and subject != "volumes":
+            if found[1] == "job" and namespace == "other" and subject != "volumes":
                 return str(self.ids[namespace]["job"])
             name = {"workflows": "Echo", "definitions": "Echo", "secrets": "password"}.get(subject, "web")
             words = {"action": "pause", "kind": "instances", "build": "1", "sha256": "0" * 64}
@@ -254,11 +254,10 @@ class Boundaries(NodeTest):
         return [self.admin("other", "POST", "sql", {"sql": f"SELECT {table}"})["rows"] for table in tables]
 
     def attempts(self, caller: Caller) -> list[tuple[str, str]]:
-        """A caller that may use all namespaces would really change `other`."""
-        return [(caller.home, "")] + ([("other", "other~")] if caller.hidden else [])
+        return [(caller.home, ""), ("other", "other~") if caller.hidden else (caller.home, "other~")]
 
     def judge(self, what: str, caller: Caller, reach: str, seen: bytes) -> None:
-        if not caller.chosen or (reach == "NAMESPACE" and what not in OF_CLUSTER):
+        if not caller.chosen or reach == "NAMESPACE":
             self.faults += [f"{what} shows {caller.name} {marker}: {seen[:300]!r}"
                             for marker in caller.hidden if marker.encode() in seen]
 
@@ -274,10 +273,15 @@ class Boundaries(NodeTest):
                     self.faults.append(f"{request} of {caller.name} fails with {code}: {seen!r}")
                 has_id = any(isinstance(body.get(field), int) for field in IDS)
                 is_public = caller.name == "view" or (caller.name, request) == ("person", "explain_job")
-                if prefix and has_id and code >= 0 and reach == "NAMESPACE" and not is_public:
+                if namespace == "other" and has_id and code >= 0 and reach == "NAMESPACE" and not is_public:
                     self.faults.append(f"{request} of {caller.name} accepts an id of `other`: {seen!r}")
+                is_for_default = b"--namespace default" in seen
+                changes_cluster = reach == "CLUSTER" and not reads and request != "fetch_step"
+                if caller.chosen and changes_cluster and not is_for_default:
+                    self.faults.append(f"{request} of {caller.name} may change the cluster: {seen!r}")
                 if not prefix:
-                    self.admitted.setdefault(request, []).extend([caller.name] * (code != DENIED))
+                    is_admitted = code != DENIED and not is_for_default
+                    self.admitted.setdefault(request, []).extend([caller.name] * is_admitted)
 
     def try_routes(self, caller: Caller, reads: bool) -> None:
         for path, methods in self.node.document["paths"].items():
@@ -286,9 +290,13 @@ class Boundaries(NodeTest):
                     continue
                 name = operation["operationId"]
                 reach = ROWS.get(operation.get("x-native-request"), ("", "CLUSTER"))[1]
-                start = f"/ns/{caller.chosen}" if caller.chosen and path.startswith("/v1/") else ""
+                start = f"/ns/{caller.chosen}" if caller.chosen and path.startswith(("/v1/", "/metrics")) else ""
                 for namespace, prefix in self.attempts(caller):
                     url, body = self.fill_route(path.replace("{link}", caller.token), operation, namespace, prefix)
+                    if name == "poll":  # The id of a worker belongs to its first caller until that worker expires.
+                        body["worker"] = re.sub(r"\W", "-", caller.name)
+                        if "pool" in caller.name:  # A valid poll would soon give its job a build, and more rights.
+                            body["processes"] = [7]
                     status, seen = self.call(caller.token, method.upper(), start + url, body)
                     self.judge(name, caller, reach, seen)
                     if (status >= 500 and status != 501) or (status == 401 and name != "logIn") or (
@@ -311,6 +319,20 @@ class Boundaries(NodeTest):
             self.assertTrue(line, f"the stream has ended after {seen!r}")
             seen += line
         return seen
+
+    def test_0_a_confined_writer_does_not_control_personal_jobs(self) -> None:
+        done = self.node.ctl("submit", "--here", "--stdout", "/dev/null", "--stderr", "/dev/null", "sleep", "--", "600")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        job = int(done.stdout.split()[0])
+        running = f"SELECT id FROM allocation WHERE job = {job} AND state = 'running'"
+        allocation = until(lambda: self.node.sql(running))[0][0]
+        for request, body in (("stop_job", {"job": job}), ("start_job", {"job": str(job), "retry": 1}),
+                              ("signal_task", {"allocation": allocation, "signal": 9})):
+            for caller in ("write@default", "task-plain@default"):
+                code, seen = self.send(self.caller(caller), request, body)
+                self.assertEqual((code, b"personal jobs" in seen), (DENIED, True), (request, seen))
+        self.assertEqual(self.send(self.caller("write"), "stop_job", {"job": job})[0], 0)
+        until(lambda: not self.node.sql(running))
 
     def test_1_a_stream_has_the_events_of_its_namespace(self) -> None:
         """Followers at the end of the history share their pages, so all of them are open at once."""
@@ -367,6 +389,74 @@ class Boundaries(NodeTest):
         for table, marker in (("kv", VALUE), ("pi_instance", VALUE), ("job", NAME)):
             seen = self.send(self.caller("read"), "query", {"sql": f"SELECT * FROM {table}"})[1]
             self.assertIn(marker.encode(), seen)
+
+    def refusal(self, caller: str, method: str, path: str, body: Any = None) -> str:
+        status, text = self.call(self.caller(caller).token, method, path, body)
+        self.assertIn(status, (400, 403, 404, 501), (path, text))
+        return str(json.loads(text)["detail"])
+
+    def test_5a_a_change_stays_in_its_namespace(self) -> None:
+        for path in ("jobs/other~web/stop", "workflows/other~Echo/start", "workflows/other~Hook/links"):
+            self.assertIn("--namespace other", self.refusal("admin", "POST", f"/v1/{path}", {}))
+        self.assertIn("prefix of another namespace", self.refusal("admin", "PUT", "/v1/kv/other~app/key", "1"))
+        self.node.post(f"/v1/instances/{self.ids['other']['instance']}/links", {})
+        self.assertIn("namespace default", self.refusal("admin", "POST", "/ns/own/v1/backups", {}))
+
+        self.assertIn("does not belong", self.refusal("admin", "DELETE", "/ns/own/v1/tokens/write"))
+        self.assertIn("does not belong", self.refusal("admin", "DELETE", "/ns/default/v1/tokens/write-own"))
+        self.assertEqual({token["namespace"] for token in self.admin("own", "GET", "tokens")["items"]}, {"own"})
+        for path in (f"instances/{self.ids['default']['instance']}/links", "workflows/Hook/links"):
+            link = self.admin("default", "POST", path, {})
+            for caller in ("admin", "admin@own"):
+                for named in (link["url"], link["id"]):
+                    self.refusal(caller, "POST", "/ns/own/v1/links/revoke", {"link": named})
+            self.admin("default", "POST", "links/revoke", {"link": link["url"]})
+
+    def test_5b_a_scope_belongs_to_one_namespace(self) -> None:
+        token = self.node.post("/v1/tokens", {"name": "short", "role": "app", "keys": "ot"})["token"]
+        self.assertEqual(self.call(token, "PUT", "/v1/kv/otter~1", "1")[0], 200)
+        for path, status in ("/v1/kv/other~app/key", 400), ("/ns/other/v1/kv/app/key", 403):
+            self.assertEqual(self.call(token, "GET", path)[0], status, path)
+        listed = json.loads(self.call(token, "GET", "/v1/kv?prefix=ot")[1])["items"]
+        self.assertEqual([item["key"] for item in listed], ["otter~1"])
+        scope = {"name": "stored", "role": "app", "workflows": "Echo,other~Echo"}
+        self.refusal("admin", "POST", "/v1/tokens", scope)
+
+    def test_5c_a_team_sees_its_own_things(self) -> None:
+        def get(caller: str, path: str) -> Any:
+            status, text = self.call(self.caller(caller).token, "GET", path)
+            self.assertEqual(status, 200, text)
+            return text if path == "/metrics" else json.loads(text)
+
+        self.admin("default", "PUT", "settings/problem_after", {"value": "1s"})
+        for namespace in ("own", "default"):
+            team = f"write@{namespace}"
+            until(lambda: "web" in [row["job"] for row in get(team, "/v1/usage")["jobs"]])
+            listing = {"sql": "SELECT '<' || subject FROM problem WHERE kind = 'job_unplaceable'"}
+            until(lambda: b"<blocked" in self.send(self.caller(team), "query", listing)[1])
+            problem = {"kind": "job_unplaceable", "subject": "blocked", "duration_ms": 60000}
+            self.assertEqual(self.send(self.caller(team), "acknowledge_problem", problem)[0], 0)
+            self.assertEqual(self.node.sql("SELECT count(acknowledged_until_ms) FROM problem_record"),
+                             [[1 if namespace == "own" else 2]])
+            self.assertNotIn(b"~", self.send(self.caller(team), "read_usage", {"local": 1})[1].replace(b"own~", b""))
+            actions = [(row["action"], row["object"]) for row in get(team, "/v1/audit")["items"]]
+            self.assertEqual(actions.count(("secret put", "password")), 1)
+            self.assertNotIn("setting set", dict(actions))
+            code, seen = self.send(self.caller(team), "query", {"sql": "SELECT count(*) FROM ended_login"})
+            self.assertEqual(code, DENIED)
+            self.assertIn(b"confined to the namespace", seen)
+        for start in ("/ns/own", ""):
+            instance = self.admin("own", "POST", "workflows/Echo/start", {"text": "x"})["id"]
+            self.call(self.caller("admin").token, "POST", f"{start}/v1/instances/{instance}/keep")
+            self.assertEqual(get("read@own", "/v1/audit")["items"][-1]["object"], str(instance))
+        self.assertEqual(get("read@own", "/v1/usage?job=web")["jobs"][0]["job"], "web")
+        of_cluster = {"kind": "disk_low", "subject": "a", "duration_ms": 1}
+        self.assertEqual(self.send(self.caller("write@default"), "acknowledge_problem", of_cluster)[0], DENIED)
+        metrics = get("view@own", "/metrics")
+        self.assertIn(b'\nclusterd_job_tasks_desired{name="web"} 1\n', metrics)
+        self.assertIn(b'subject="blocked"', metrics)
+        self.assertNotRegex(metrics, b"~|clusterd_raft")
+        self.assertIn(b"clusterd_raft", get("view", "/metrics"))
 
     def test_6_every_request_and_route(self) -> None:
         self.faults = []

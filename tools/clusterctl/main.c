@@ -8,7 +8,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
-#include "cluster/namespaces.h"
+#include "chosen_namespace.h"
 #include "lang/parser.h"
 #include "net/address.h"
 #include "os/log.h"
@@ -110,6 +110,7 @@ int need_client(struct context *context)
 	if (context->client != NULL)
 		return 0;
 	if (client_open(&options, &context->client, &context->error) == 0) {
+		apply_namespace_rules(context->client);
 		tell_of_fallback(context);
 		return 0;
 	}
@@ -440,7 +441,9 @@ static int run_command(const struct command_line *command, struct typed *typed, 
 	}
 	context->arguments = &arguments;
 	int code = arguments_check_text(&arguments, !command->takes_bytes);
-	keep_to_one_namespace(context, &arguments, typed->flags);
+	if (code == EXIT_DONE)
+		code = choose_namespace(context, &arguments, global_value(typed, "--namespace"), typed->words + taken,
+		                        typed->flags);
 	if (code == EXIT_DONE)
 		code = command->run(context, &arguments);
 	context->arguments = NULL;
@@ -500,8 +503,6 @@ static int run(int argc, char **argv)
 	}
 	code = choose_node(&context, command, global_value(&typed, "--context"), global_value(&typed, "--address"),
 	                   global_value(&typed, "--token-file"));
-	if (code == 0)
-		code = choose_namespace(&context, command, global_value(&typed, "--namespace"));
 	if (code == 0)
 		code = run_command(command, &typed, taken, &context);
 	reply_finish(&context.last_reply);

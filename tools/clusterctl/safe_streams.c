@@ -5,7 +5,7 @@
 #include "base/terminal.h"
 #include "base/utf8.h"
 #include "os/file.h"
-#include "records/namespace.h"
+#include "records/namespace_advice.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -69,6 +69,8 @@ static ssize_t write_filtered(void *context, const char *bytes, size_t size)
 	struct buffer shown = BUFFER_EMPTY;
 	if (given_namespace.size != 0 && filter == &errors)
 		namespace_advise(given_namespace, (struct slice){bytes, size}, &filter->pending);
+	else if (filter == &errors)
+		namespace_resolve_advice((struct slice){bytes, size}, &filter->pending);
 	else
 		buffer_append(&filter->pending, bytes, size);
 	struct slice text = buffer_slice(&filter->pending);

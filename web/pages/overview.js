@@ -1,5 +1,5 @@
 // The overview: the state of the cluster, its capacity, the rate of work, and what needs attention.
-import { consistency, getAll, getStatus, now, seesValues, sql } from "../lib/api.js";
+import { consistency, getAll, getStatus, namespace, now, seesValues, sql } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { bytes, count, duration, plural, sum } from "../lib/format.js";
 import { href } from "../lib/view.js";
@@ -157,7 +157,9 @@ function problemsCard({ status: { node, ready, problem }, members }, problems) {
     plural(all.length - known.length, "problem"),
     known.length > 0 && `, and ${known.length} acknowledged`,
   ];
-  const none = empty("good", "No problems", "All nodes respond, and no work is held up or keeps failing.");
+  const none = ["", "default"].includes(namespace())
+    ? empty("good", "No problems", "All nodes respond, and no work is held up or keeps failing.")
+    : empty("good", "No problems in this namespace", "The problems of the cluster are in the namespace default.");
   if (rows.length === 0) return card("Needs attention", none);
   return card("Needs attention", h("div", { class: "problems", tabindex: 0 }, rows), muted(total));
 }

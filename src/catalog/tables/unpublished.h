@@ -21,14 +21,20 @@
 	X(STATEMENT_UNPUBLISHED_KEEP, "INSERT OR IGNORE INTO unpublished_event (" EVENT_COLUMNS ", instance_key, finished_ms)" \
 	  " SELECT " EVENT_COLUMNS ", " EVENT_INSTANCE_KEY ", (SELECT finished_ms FROM pi_instance WHERE id = ?1)" \
 	  " FROM pi_event WHERE instance = ?1 AND seq > " LOWEST_POSITION) \
+	X(STATEMENT_UNPUBLISHED_KEEP_FOREIGN, "INSERT OR IGNORE INTO unpublished_event (seq, instance, time_ms, kind, finished_ms)" \
+	  " SELECT seq, i.id, time_ms, '" FOREIGN_EVENT "', finished_ms FROM pi_instance AS i CROSS JOIN pi_history" \
+	  " WHERE i.id = ?1 AND instr(i.process, '~') AND instance = ?1 AND seq > " LOWEST_POSITION) \
 	X(STATEMENT_UNPUBLISHED_UNNEEDED, UNNEEDED_EVENTS) \
 	X(STATEMENT_UNPUBLISHED_EXPIRE, "DELETE FROM unpublished_event WHERE seq IN (" UNNEEDED_EVENTS ")")
 /* clang-format on */
 
-/* Call it before catalog_instance_delete. The instance must have finished. */
-int catalog_unpublished_keep(struct catalog *catalog, uint64_t instance);
+/* From this version of the state machine on, the copy of an event outside `default` has no content. */
+constexpr unsigned FEATURE_FOREIGN_EVENTS = 13;
+
+/* Call it before catalog_instance_delete. The instance must have finished. `version` is that of the state machine. */
+int catalog_unpublished_keep(struct catalog *catalog, uint64_t version, uint64_t instance);
 /* Call it before catalog_group_expire, with the same arguments. */
-int catalog_unpublished_keep_oldest(struct catalog *catalog, struct slice group, int count);
+int catalog_unpublished_keep_oldest(struct catalog *catalog, uint64_t version, struct slice group, int count);
 /* Returns 1 if catalog_unpublished_expire has something to delete, or else 0 or an error. */
 int catalog_unpublished_has_expired(struct catalog *catalog, msec before);
 /* Deletes some of the copies that are published, or whose instance finished before that time. */

@@ -4,6 +4,7 @@
 #include "base/buffer.h"
 #include "base/shell_word.h"
 #include "base/utf8.h"
+#include "records/namespace_advice.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -256,7 +257,7 @@ void problem_remedy(struct problem_list *list, struct problem *problem, const ch
 struct problem_row problem_describe(struct problem_list *list, const struct problem *problem)
 {
 	const struct kind *kind = &kinds[problem->kind];
-	struct buffer remedy = BUFFER_EMPTY;
+	struct buffer remedy = BUFFER_EMPTY, resolved = BUFFER_EMPTY;
 	const char *at = slice_is(problem->subject, PROBLEM_OTHERS) ? "Solve the listed ones first." : kind->remedy;
 	for (; *at != '\0'; at++) {
 		if (*at != '$')
@@ -268,17 +269,19 @@ struct problem_row problem_describe(struct problem_list *list, const struct prob
 		else
 			buffer_format(&remedy, "%" PRIu64, *at == 'I' ? problem->instance : problem->job);
 	}
+	namespace_resolve_advice(problem->remedy.size != 0 ? problem->remedy : buffer_slice(&remedy), &resolved);
 	const struct problem_row row = {
 		.kind = slice_of(kind->name),
 		.subject = problem->subject,
 		.severity = kind->critical ? SLICE("critical") : SLICE("warning"),
 		.cause = problem->cause,
-		.remedy = problem->remedy.size != 0 ? problem->remedy : keep(list, buffer_slice(&remedy)),
+		.remedy = keep(list, utf8_cut(buffer_slice(&resolved), PROBLEM_TEXT_MAX)),
 		.instance = problem->instance,
 		.job = problem->job,
 	};
 	assert(row.remedy.size <= PROBLEM_TEXT_MAX && row.cause.size <= PROBLEM_TEXT_MAX);
 	buffer_finish(&remedy);
+	buffer_finish(&resolved);
 	return row;
 }
 

@@ -167,7 +167,7 @@ static int expire_group(struct machine *machine, struct slice group, int count)
 {
 	int code = 0;
 	if (machine->version >= FEATURE_KAFKA_BRIDGE)
-		code = catalog_unpublished_keep_oldest(machine->catalog, group, count);
+		code = catalog_unpublished_keep_oldest(machine->catalog, machine->version, group, count);
 	return code != 0 ? code : note_deleted(machine, catalog_group_expire(machine->catalog, group, count));
 }
 
@@ -239,7 +239,9 @@ int retention_note_end(struct machine *machine, uint64_t id, bool has_failed)
 
 int retention_delete(struct machine *machine, uint64_t id)
 {
-	int code = machine->version >= FEATURE_KAFKA_BRIDGE ? catalog_unpublished_keep(machine->catalog, id) : 0;
+	int code = machine->version >= FEATURE_KAFKA_BRIDGE
+	                   ? catalog_unpublished_keep(machine->catalog, machine->version, id)
+	                   : 0;
 	if (code == 0 && (code = unhandled_delete(machine, id)) == 0 && (code = release(machine, id)) == 0)
 		code = catalog_key_forget(machine->catalog, id);
 	return code < 0 ? code : note_deleted(machine, catalog_instance_delete(machine->catalog, id));

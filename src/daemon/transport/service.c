@@ -8,6 +8,7 @@
 #include "wire/connection.h"
 #include "wire/message.h"
 #include "wire/short_names.h"
+#include "wire/request_changes.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -33,8 +34,8 @@ struct door {
 	struct service *service;
 	struct listener *listener;
 	struct connection_config config;
-	uint32_t open;    /* clients that have said hello */
-	uint32_t pending; /* connections that have not */
+	uint32_t open;                /* clients that have said hello */
+	uint32_t pending;             /* connections that have not */
 	TAILQ_HEAD(, client) waiting; /* they, the oldest first */
 };
 
@@ -129,7 +130,8 @@ static void transfer_go_on(struct client *client)
 {
 	char *chunk = NULL;
 	struct transfer *transfer;
-	while ((transfer = STAILQ_FIRST(&client->transfers)) != NULL && stream_queued(client->stream) < STREAM_HIGH_MARK) {
+	while ((transfer = STAILQ_FIRST(&client->transfers)) != NULL &&
+	       stream_queued(client->stream) < STREAM_HIGH_MARK) {
 		Clusterd__Wire__Response response = CLUSTERD__WIRE__RESPONSE__INIT;
 		Clusterd__Wire__Error error = CLUSTERD__WIRE__ERROR__INIT;
 		if (chunk == NULL)
@@ -214,7 +216,8 @@ static void client_closed(void *context, struct stream *stream, const char *reas
 	struct error error = {0};
 	if (stream_tls_failure(stream) != 0 && !client->ended) {
 		error_set(&error, stream_tls_failure(stream), "%s", reason);
-		count_failure(client, client->open ? REFUSAL_NONE : admission_explain(&client->admission, &error), error.text);
+		count_failure(client, client->open ? REFUSAL_NONE : admission_explain(&client->admission, &error),
+		              error.text);
 	}
 	client_destroy(client);
 }
@@ -256,8 +259,8 @@ static int take_worker_frame(struct client *client, const struct frame *frame, c
 		client->worker = true;
 		return node_worker_offer(service->node, client->id, (const Clusterd__Wire__Offer *)message, error);
 	case FRAME_RESULT:
-		return node_worker_result(service->node, client->id, (const Clusterd__Wire__Result *)message, frame->payload,
-		                          error);
+		return node_worker_result(service->node, client->id, (const Clusterd__Wire__Result *)message,
+		                          frame->payload, error);
 	default:
 		node_worker_heartbeat(service->node, client->id, (const Clusterd__Wire__Heartbeat *)message);
 		return 0;
@@ -288,7 +291,10 @@ static void take_frame(struct client *client, const struct frame *frame, struct 
 	if (frame->type == FRAME_OFFER)
 		((Clusterd__Wire__Offer *)(uintptr_t)message)->namespace_name = chosen;
 	if (frame->type == FRAME_REQUEST) {
-		((Clusterd__Wire__Request *)(uintptr_t)message)->namespace_name = chosen;
+		/* Without a namespace of its connection, a request can have one that needs no short names. */
+		char **named = &((Clusterd__Wire__Request *)(uintptr_t)message)->namespace_name;
+		if (chosen[0] != '\0' || (strcmp(*named, NAMESPACE_ALL) != 0 && strcmp(*named, NAMESPACE_DEFAULT) != 0))
+			*named = chosen;
 		node_request(service->node, client->id, frame->stream, (const Clusterd__Wire__Request *)message,
 		             frame->payload);
 	} else if (take_worker_frame(client, frame, message, &error) != 0) {
@@ -317,7 +323,8 @@ static bool client_opened(struct client *client, struct buffer *out)
 	door->open++;
 	client->open = true;
 	if (door->open > service->connections_max) {
-		error_set(&error, ERR_BUSY, "too many client connections (this node's limit is %u)", service->connections_max);
+		error_set(&error, ERR_BUSY, "too many client connections (this node's limit is %u)",
+		          service->connections_max);
 		connection_end(client->connection, &error, 1000, out);
 		client_end(client, &error);
 	} else if (door == &service->tcp &&
@@ -396,7 +403,8 @@ static msec close_late(struct door *door)
 {
 	struct service *service = door->service;
 	struct client *client;
-	while ((client = TAILQ_FIRST(&door->waiting)) != NULL && client->since + service->hello_ms <= loop_now(service->loop)) {
+	while ((client = TAILQ_FIRST(&door->waiting)) != NULL &&
+	       client->since + service->hello_ms <= loop_now(service->loop)) {
 		if (!client->ended && service->peers != NULL)
 			peers_refused(service->peers, REFUSAL_LATE, stream_peer(client->stream), "handshake timed out");
 		client_destroy(client);
@@ -486,7 +494,8 @@ static void client_create(struct door *door, int descriptor)
 	client->stream = stream_create(service->loop, descriptor, &client_handler, client);
 	if (door->pending > service->pending_max) {
 		if (service->peers != NULL)
-			peers_refused(service->peers, REFUSAL_LATE, "unauthenticated clients", "too many pending handshakes");
+			peers_refused(service->peers, REFUSAL_LATE, "unauthenticated clients",
+			              "too many pending handshakes");
 		client_destroy(TAILQ_FIRST(&door->waiting));
 	}
 }
@@ -504,7 +513,8 @@ void service_read_workers(struct service *service, bool reading)
 	service->workers_wait = !reading;
 	for (struct client *client = service->clients; client != NULL; client = client->hh.next) {
 		if (client->worker && !client->ended)
-			stream_set_reading(client->stream, reading && stream_queued(client->stream) <= STREAM_HIGH_MARK);
+			stream_set_reading(client->stream,
+			                   reading && stream_queued(client->stream) <= STREAM_HIGH_MARK);
 	}
 }
 
@@ -513,7 +523,7 @@ void service_sweep(struct service *service)
 	struct client *client;
 	struct client *next;
 	msec now = loop_now(service->loop);
-	HASH_ITER(hh, service->clients, client, next) {
+	HASH_ITER (hh, service->clients, client, next) {
 		if (client->ended && client->since + service->hello_ms < now)
 			client_destroy(client);
 	}
@@ -565,7 +575,8 @@ static void set_limits(struct service *service, uint32_t connections_max)
 	if (room < (rlim_t)2 * (connections_max + service->pending_max)) {
 		rlim_t each = room / 2 > service->pending_max ? room / 2 - service->pending_max : 1;
 		service->connections_max = (uint32_t)each;
-		log_write(LOG_WARNING, "service", "the open file limit is %llu; allowing %u client connections instead of %u",
+		log_write(LOG_WARNING, "service",
+		          "the open file limit is %llu; allowing %u client connections instead of %u",
 		          (unsigned long long)limit.rlim_cur, service->connections_max, connections_max);
 	}
 }
@@ -582,8 +593,8 @@ static int door_open(struct service *service, struct door *door, const char *add
 		.name = service->node_name,
 	};
 	/* One more of each, which is told that there is no room. */
-	return listener_create(service->loop, address, service->connections_max + service->pending_max + 2, accepted, door,
-	                       &door->listener, error);
+	return listener_create(service->loop, address, service->connections_max + service->pending_max + 2, accepted,
+	                       door, &door->listener, error);
 }
 
 int service_create(struct loop *loop, const struct service_options *options, struct service **ret_service,
@@ -638,7 +649,7 @@ void service_destroy(struct service *service)
 	struct client *next;
 	if (service == NULL)
 		return;
-	HASH_ITER(hh, service->clients, client, next)
+	HASH_ITER (hh, service->clients, client, next)
 		client_destroy(client);
 	listener_destroy(service->tcp.listener);
 	listener_destroy(service->local.listener);

@@ -72,6 +72,12 @@ static void write_row(struct json_writer *json, const struct usage_report *repor
 	json_end_object(json);
 }
 
+static bool has_job(const char *namespace, struct slice job)
+{
+	return namespace == nullptr || namespace[0] == '\0' ||
+	       slice_equal(name_prefix(job), namespace_prefix(namespace, (char[NAME_PREFIX_SIZE]){0}));
+}
+
 void usage_report_write(const struct usage_report *report, const struct usage_series *table, struct buffer *out)
 {
 	struct buffer all = BUFFER_EMPTY;
@@ -81,6 +87,8 @@ void usage_report_write(const struct usage_report *report, const struct usage_se
 		json_begin_array(&json, jobs ? "jobs" : "nodes");
 		for (const struct usage_series *series = table; series != NULL; series = series->hh.next) {
 			bool is_job = strcmp(series->name, USAGE_MACHINE) != 0;
+			if (is_job && !has_job(report->namespace, slice_of(series->name)))
+				continue;
 			if (is_job == jobs &&
 			    (!is_job || report->job == NULL || usage_is_of_job(series->name, report->job)))
 				write_row(&json, report, series);
@@ -111,9 +119,7 @@ static int compare_rows(const void *left, const void *right)
 static bool is_in_namespace(struct slice row, const char *namespace)
 {
 	struct buffer name = BUFFER_EMPTY;
-	char prefix[NAME_PREFIX_SIZE];
-	bool is_in = namespace[0] == '\0' || slice_equal(name_prefix(slice_of(json_text(json_get(row, "job"), &name))),
-	                                                 namespace_prefix(namespace, prefix));
+	bool is_in = has_job(namespace, slice_of(json_text(json_get(row, "job"), &name)));
 	buffer_finish(&name);
 	return is_in;
 }

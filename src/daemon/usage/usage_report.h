@@ -10,9 +10,10 @@
 
 struct usage_report {
 	const char *node;
-	const char *job;      /* the only one to write; NULL: all */
-	const char *detailed; /* the series whose points are written; NULL: none */
-	msec step;            /* 0: the table has the present values */
+	const char *job;       /* the only one to write; NULL: all */
+	const char *detailed;  /* the series whose points are written; NULL: none */
+	const char *namespace; /* Only its jobs are written. NULL or an empty text stands for all. */
+	msec step;             /* 0: the table has the present values */
 };
 
 /* Appends a node's part, an object. */

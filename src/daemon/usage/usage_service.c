@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "daemon/usage/usage_report.h"
+#include "records/namespace.h"
 #include "executor/tasks/task_usage.h"
 #include "executor/tasks/volume_files.h"
 #include "net/jobs_watch.h"
@@ -267,7 +268,7 @@ static void reading_done(struct job *job)
 }
 
 static int read_locally(struct usage_service *service, uint64_t connection, uint32_t stream,
-                        const Clusterd__Wire__ReadUsage *request)
+                        const Clusterd__Wire__ReadUsage *request, const char *namespace)
 {
 	if (service->readings >= READINGS_MAX)
 		return ERR_BUSY;
@@ -276,6 +277,7 @@ static int read_locally(struct usage_service *service, uint64_t connection, uint
 	reading->stream = stream;
 	reading->span = (msec)request->span_ms;
 	reading->until = request->until_ms != 0 ? (msec)request->until_ms : reading->wall;
+	reading->report.namespace = arena_string(&reading->arena, slice_of(namespace));
 	if (request->job[0] != '\0')
 		reading->report.job = arena_string(&reading->arena, slice_of(request->job));
 	if (reading->span > 0 && (request->job[0] != '\0' || request->node_name[0] != '\0'))
@@ -299,6 +301,7 @@ static void prepare_request(struct gathering *gathering, uint64_t node, Clusterd
 	request->read_usage = arena_alloc(&gathering->arena, sizeof *request->read_usage);
 	*request->read_usage = ((struct collection *)gathering)->request;
 	request->read_usage->node = node;
+	request->namespace_name = (char *)(uintptr_t)((struct collection *)gathering)->namespace;
 }
 
 static void write_parts(struct gathering *gathering, struct json_writer *json)
@@ -316,7 +319,7 @@ int usage_service_request(struct usage_service *service, uint64_t connection, ui
 		return 0;
 	}
 	if (request->local)
-		return read_locally(service, connection, stream, request);
+		return read_locally(service, connection, stream, request, namespace);
 	struct collection *collection = gatherer_start(service->gatherer, &handler, sizeof *collection, connection,
 	                                               stream);
 	if (collection == NULL)
@@ -326,7 +329,10 @@ int usage_service_request(struct usage_service *service, uint64_t connection, ui
 	collection->request.local = true;
 	collection->request.span_ms = request->span_ms;
 	collection->request.until_ms = request->until_ms;
-	collection->request.job = arena_string(&collection->gathering.arena, slice_of(request->job));
+	/* The request for each part is in the same namespace, so this node adds the prefix to it again. */
+	struct slice prefix = namespace_prefix(namespace, (char[NAME_PREFIX_SIZE]){0});
+	collection->request.job = arena_string(&collection->gathering.arena,
+	                                       name_without_prefix(prefix, slice_of(request->job)));
 	collection->request.node_name = arena_string(&collection->gathering.arena, slice_of(request->node_name));
 	collection->gathering.only = request->node_name[0] != '\0' ? collection->request.node_name : NULL;
 	return 0;

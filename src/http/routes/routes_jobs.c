@@ -8,6 +8,7 @@
 #include "queries/people.h"
 #include "records/version.h"
 #include "wire/actions.h"
+#include "wire/request_changes.h"
 
 #define JOB_SHAPE                                                                                                    \
 	"Job{id:integer,key:string?,name:string,version:integer,type:" JOB_TYPE_SHAPE ",state:" JOB_STATE_SHAPE      \
@@ -94,6 +95,14 @@ static void find_job(struct exchange *exchange, exchange_step *then)
 	if (json_integer(slice_of(parameter_text(exchange, "job")), 0, INT64_MAX, &id) == 0) {
 		exchange->id = (uint64_t)id;
 		then(exchange);
+		return;
+	}
+	/* The node gets only the id, so it cannot refuse the name. */
+	struct slice name = slice_of(parameter_text(exchange, "job"));
+	if (name_prefix(name).size != 0 && strcmp(exchange->route->method, "GET") != 0 &&
+	    exchange->namespace[0] == '\0') {
+		reply_invalid(exchange, STORED_NAME_IN_CHANGE, SLICE_ARGS(name), SLICE_ARGS(name_namespace(name)),
+		              SLICE_ARGS(name_short(name)));
 		return;
 	}
 	exchange->then = then;

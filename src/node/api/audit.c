@@ -140,6 +140,19 @@ static void append_object(const struct request *request, struct buffer *out)
 	}
 }
 
+/* The prefix of its object tells to which namespace a row belongs, so an id or the name of a token gets one too. */
+static void add_prefix(const struct request *request, struct buffer *object)
+{
+	struct slice prefix = namespace_of_audit(request, (char[NAME_PREFIX_SIZE]){0});
+	struct buffer whole = BUFFER_EMPTY;
+	if (prefix.size == 0 || slice_equal(name_prefix(buffer_slice(object)), prefix))
+		return;
+	buffer_append_slice(&whole, prefix);
+	namespace_omit(prefix, buffer_slice(object), &whole);
+	buffer_finish(object);
+	*object = whole;
+}
+
 static const char *token_of(const Clusterd__Wire__Request *message)
 {
 	return message->caller != NULL ? message->caller->name : CLUSTER_TOKEN_NAME;
@@ -152,9 +165,11 @@ Log__Audit audit_describe(const struct request *request, const Log__Audit *given
 		return LOG_AUDIT();
 	if (given == NULL)
 		append_object(request, storage);
-	struct slice object = given != NULL ? to_slice(given->object) : buffer_slice(storage);
+	else
+		buffer_append_slice(storage, to_slice(given->object));
+	add_prefix(request, storage);
 	return LOG_AUDIT(.token = to_bytes(audit_text(slice_of(token_of(request->message)))),
-	                 .action = bytes_of(action), .object = to_bytes(audit_text(object)));
+	                 .action = bytes_of(action), .object = to_bytes(audit_text(buffer_slice(storage))));
 }
 
 static void send_record(struct node *node, const char *token, const char *action, const char *object)
@@ -182,6 +197,7 @@ void audit_handle(const struct request *request)
 	if (action == NULL || node->counts.refused != refused || node->failed)
 		return;
 	append_object(request, &object);
+	add_prefix(request, &object);
 	object.size = audit_text(buffer_slice(&object)).size;
 	send_record(node, token_of(request->message), action, buffer_string(&object));
 	buffer_finish(&object);

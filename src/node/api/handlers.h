@@ -32,8 +32,6 @@ struct request_handler {
 	bool may_name_no_instance;
 	/* It concerns the cluster, but a token that is confined to `default`, such as a task's, may send it. */
 	bool is_open_to_default;
-	/* If it concerns the cluster, it is refused even when the chosen namespace is `default`. */
-	bool changes_all_namespaces;
 	/* The request concerns the cluster, but adds to the chosen namespace, which must therefore exist afterwards. */
 	bool creates_namespace;
 	/* With an action, the request is written to the audit table. `object` is the field of its body that names what it

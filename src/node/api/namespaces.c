@@ -2,17 +2,23 @@
 #include "node/api/namespaces.h"
 
 #include "base/utf8.h"
+#include "catalog/tables/access.h"
+#include "catalog/tables/jobs/personal_jobs.h"
 #include "coordinator/state/jobs/jobs.h"
 #include "node/api/access.h"
 #include "node/api/handlers.h"
+#include "records/name_patterns.h"
 #include "records/part.h"
 #include "records/unknown_id.h"
+#include "wire/file_rights.h"
 #include "wire/message.h"
-#include "wire/request.h"
+#include "wire/request_changes.h"
 
 #include <inttypes.h>
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
+#define CHANGES_CLUSTER \
+	"this would change the whole cluster, but the namespace %s is chosen; repeat it with `--namespace default`"
 #define ONLY_ITS_USER "permission denied: only its user and the role admin can change the namespace %.*s"
 
 /* A personal token acts on its user's namespace only with the requests of pipelines. */
@@ -27,6 +33,7 @@ struct prefixing {
 	struct arena *arena;
 	const char *namespace;
 	struct slice prefix;
+	bool may_choose; /* The request is a change, and its token could choose another namespace. */
 	struct error error;
 };
 
@@ -37,9 +44,13 @@ static bool add_prefix(void *context, enum field_kind kind, char **text, uint64_
 	if (text == NULL)
 		return true;
 	struct slice given = slice_of(*text), stored = given;
-	if (kind <= FIELD_PATTERNS && strchr(*text, '~') != NULL)
+	struct slice shown = utf8_cut(given, 100);
+	if (kind <= FIELD_PATTERNS && to->may_choose && name_prefix(given).size != 0)
+		error_set(&to->error, ERR_INVALID, STORED_NAME_IN_CHANGE, SLICE_ARGS(shown),
+		          SLICE_ARGS(name_namespace(shown)), SLICE_ARGS(name_short(shown)));
+	else if (kind <= FIELD_PATTERNS && strchr(*text, '~') != NULL)
 		error_set(&to->error, ERR_NOT_FOUND, "the namespace %s has nothing named %.*s; a name has no tilde",
-		          to->namespace, SLICE_ARGS(utf8_cut(given, 100)));
+		          to->namespace, SLICE_ARGS(shown));
 	else if (kind == FIELD_PATTERNS)
 		stored = name_patterns_with_prefix(to->arena, to->prefix, given);
 	else if (kind == FIELD_TOKEN && to->prefix.size != 0)
@@ -52,18 +63,30 @@ static bool add_prefix(void *context, enum field_kind kind, char **text, uint64_
 	return to->error.code == 0;
 }
 
+/* Release 0.11 let a token without a namespace have a scope with stored names. Such a token can choose their namespace. */
+static bool scope_is_in(const struct token_scope *scope, const char *namespace)
+{
+	bool found = strcmp(namespace, NAMESPACE_DEFAULT) == 0 ||
+	             slice_is(name_namespace(slice_of(scope->keys)), namespace);
+	for (struct slice rest = slice_of(scope->workflows), pattern; !found && name_patterns_next(&rest, &pattern);)
+		found = slice_is(name_namespace(pattern), namespace);
+	return found;
+}
+
 static int choose(const struct credential *credential, const char *chosen, struct prefixing *to)
 {
 	const char *own = credential->scope.namespace;
+	bool has_scope = token_role_is_scoped(credential->role);
 	char prefix[NAME_PREFIX_SIZE];
-	if (strcmp(chosen, NAMESPACE_OWN) == 0)
+	if (strcmp(chosen, NAMESPACE_OWN) == 0 || (has_scope && chosen[0] == '\0'))
 		chosen = own[0] != '\0' ? own : NAMESPACE_DEFAULT;
 	if (chosen[0] != '\0' && namespace_check(slice_of(chosen), &to->error) != 0)
 		return ERR_INVALID;
-	if (chosen[0] != '\0' && own[0] != '\0' && strcmp(chosen, own) != 0)
+	if (own[0] != '\0' ? chosen[0] != '\0' && strcmp(chosen, own) != 0
+	                   : has_scope && !scope_is_in(&credential->scope, chosen))
 		return error_set(&to->error, ERR_DENIED,
 		                 "permission denied: token \"%s\" is confined to the namespace %s, and cannot use %s",
-		                 credential->name, own, chosen);
+		                 credential->name, own[0] != '\0' ? own : NAMESPACE_DEFAULT, chosen);
 	to->namespace = arena_string(to->arena, slice_of(own[0] != '\0' ? own : chosen));
 	to->prefix = slice_of(arena_string(to->arena, namespace_prefix(to->namespace, prefix)));
 	return 0;
@@ -82,17 +105,38 @@ static Clusterd__Wire__Request *copy_request(const Clusterd__Wire__Request *mess
 	return (Clusterd__Wire__Request *)copy;
 }
 
+static bool lacks_prefix(void *, enum field_kind kind, char **text, uint64_t)
+{
+	return text == nullptr ||
+	       (kind == FIELD_PATTERNS ? strchr(*text, '~') == nullptr : name_prefix(slice_of(*text)).size == 0);
+}
+
+/* A change without a namespace is one in `default`, except that it can have the ids of all namespaces. So it needs the
+ * checks of `default` only if a text looks like a stored name. A server then tells that from a key with a tilde. */
 bool namespace_apply(struct request *request, const struct credential *credential, struct arena *arena)
 {
-	if (request->message->namespace_name[0] == '\0' && credential->scope.namespace[0] == '\0')
-		return true;
-	struct prefixing to = {.arena = arena};
-	Clusterd__Wire__Request *message = choose(credential, request->message->namespace_name, &to) == 0
-	                                           ? copy_request(request->message, &to)
-	                                           : NULL;
+	const char *chosen = request->message->namespace_name, *own = credential->scope.namespace;
+	if (chosen[0] == '\0' && own[0] == '\0' && !token_role_is_scoped(credential->role)) {
+		if (!request_changes(request->message) || request_visit_fields(request->message, lacks_prefix, nullptr))
+			return true;
+		chosen = NAMESPACE_DEFAULT;
+	} else if (strcmp(chosen, NAMESPACE_ALL) == 0) {
+		if (namespace_has_prefix(own)) {
+			request_refuse(
+				request, ERR_DENIED,
+				"permission denied: token \"%s\" is confined to the namespace %s, and this command "
+				"is for the whole cluster",
+				credential->name, own);
+			return false;
+		}
+		chosen = "";
+	}
+	struct prefixing to = {.arena = arena, .may_choose = own[0] == '\0' && request_changes(request->message)};
+	Clusterd__Wire__Request *message = choose(credential, chosen, &to) == 0 ? copy_request(request->message, &to)
+	                                                                        : NULL;
 	if (message != NULL) {
 		message->namespace_name = (char *)(uintptr_t)to.namespace;
-		if (credential->role != TOKEN_ROLE_SUBMIT || is_of_pipeline(message))
+		if (to.namespace[0] != '\0' && (credential->role != TOKEN_ROLE_SUBMIT || is_of_pipeline(message)))
 			request_visit_fields(message, add_prefix, &to); /* Personal jobs are in no namespace. */
 		request->message = message;
 	}
@@ -152,23 +196,14 @@ bool namespace_check_request(const struct request *request)
 	const struct request_type *type = request_type_of(message);
 	const struct request_handler *row = request_handler_of(message);
 	bool is_open = type->reach == REACH_NAMESPACE || (is_default && row->is_open_to_default);
-	bool changes_others = row->changes_all_namespaces ||
-	                      (!is_default && type->kind == REQUEST_WRITE && type->reach != REACH_ANYWHERE);
 	const char *closed = is_open ? find_global_part(message) : type->name;
 	if (request_is_confined(request) && closed != NULL)
 		request_refuse(request, ERR_DENIED,
 		               "permission denied: token \"%s\" is confined to the namespace %s, which excludes %s",
 		               caller->name, message->namespace_name, closed);
-	else if (!is_default && (type->reach == REACH_STORED || has_part_of_backups(message)))
-		request_refuse(
-			request, ERR_UNSUPPORTED,
-			"%s is for the whole cluster; repeat it without a namespace, and write names as NAMESPACE~NAME",
-			closed);
-	else if (closed != NULL && changes_others)
-		request_refuse(
-			request, ERR_UNSUPPORTED,
-			"this would change the whole cluster, but a namespace is chosen; repeat it without one, as "
-			"with --namespace ''");
+	else if (!is_default && closed != NULL && type->reach != REACH_ANYWHERE &&
+	         (type->reach == REACH_STORED || request_changes(message)))
+		request_refuse(request, ERR_UNSUPPORTED, CHANGES_CLUSTER, message->namespace_name);
 	else
 		return true;
 	return false;
@@ -195,7 +230,9 @@ static bool admit_text(const struct admission *admission, enum field_kind kind, 
 	if (is_plain < 0)
 		request_catalog_fails(request);
 	else if (is_plain == 0 && admission->is_filtered)
-		request_refuse(request, ERR_INVALID, FOREIGN_TEXT, SLICE_ARGS(prefix));
+		request_refuse(request, ERR_INVALID,
+		               FOREIGN_TEXT "; to use that namespace, choose it and omit the prefix",
+		               SLICE_ARGS(prefix));
 	else if (is_plain == 0)
 		request_refuse(request, ERR_DENIED, ONLY_ITS_USER, SLICE_ARGS(name_namespace(text)));
 	return is_plain == 1;
@@ -251,6 +288,71 @@ static bool admit_field(void *context, enum field_kind kind, char **text, uint64
 	return false;
 }
 
+/* A job that is given by name has the kind FIELD_NAME, like a secret or a volume, whose names may look the same. */
+static bool spares_personal_job(void *context, enum field_kind kind, char **text, uint64_t id)
+{
+	const struct request *request = context;
+	struct catalog_personal_job job = {0};
+	int code = ERR_NOT_FOUND;
+	if (kind == FIELD_JOB && id <= INT64_MAX)
+		code = catalog_personal_job_read(request->node->catalog, id, false, &job);
+	else if (kind == FIELD_NAME && personal_name_is(slice_of(*text)) &&
+	         (request->message->body_case == BODY(START_JOB) || request->message->body_case == BODY(PRUNE_JOB) ||
+	          request->message->body_case == BODY(DISPATCH_JOB)))
+		code = 0;
+	catalog_personal_job_finish(&job);
+	if (code == 0)
+		request_refuse(request, ERR_DENIED, EXCLUDES_PERSONAL_JOBS, request->message->caller->name);
+	else if (code != ERR_NOT_FOUND)
+		request_catalog_fails(request);
+	return code == ERR_NOT_FOUND;
+}
+
+bool namespace_admits_name(const struct request *request, const char *name)
+{
+	if (!request_sees_name(request, slice_of(name)))
+		request_refuse(request, ERR_NOT_FOUND, "the namespace %s has no such workflow",
+		               request->message->namespace_name);
+	return request_sees_name(request, slice_of(name));
+}
+
+bool request_sees_token(const struct request *request, struct slice namespace)
+{
+	const char *chosen = request->message->namespace_name;
+	return chosen[0] == '\0' || slice_is(namespace.size != 0 ? namespace : SLICE(NAMESPACE_DEFAULT), chosen);
+}
+
+struct token_search {
+	const struct request *request;
+	const char *name;
+	bool is_foreign;
+};
+
+static void find_foreign_token(void *context, const struct catalog_token *row)
+{
+	struct token_search *search = context;
+	search->is_foreign |= slice_is(row->name, search->name) && !request_sees_token(search->request, row->namespace);
+}
+
+bool namespace_admits_token(const struct request *request, const char *name)
+{
+	struct token_search search = {request, name, .is_foreign = false};
+	int code = catalog_tokens(request->node->catalog, find_foreign_token, &search);
+	if (code != 0)
+		request_catalog_fails(request);
+	else if (search.is_foreign)
+		request_refuse(request, ERR_NOT_FOUND, "token %s does not belong to the namespace %s", name,
+		               request->message->namespace_name);
+	return code == 0 && !search.is_foreign;
+}
+
+bool namespace_admits_instance(const struct request *request, uint64_t id)
+{
+	char prefix[NAME_PREFIX_SIZE];
+	struct admission admission = {request, request_prefix(request, prefix), .is_filtered = true};
+	return request->message->namespace_name[0] == '\0' || admit_field(&admission, FIELD_INSTANCE, nullptr, id);
+}
+
 bool namespace_admits(const struct request *request)
 {
 	const Clusterd__Wire__Request *message = request->message;
@@ -267,6 +369,9 @@ bool namespace_admits(const struct request *request)
 		request_refuse(request, ERR_DENIED, ONLY_ITS_USER, SLICE_ARGS(slice_of(message->namespace_name)));
 		return false;
 	}
+	if (request_must_spare_personal_jobs(message) && !node->agent &&
+	    !request_visit_fields(message, spares_personal_job, (void *)(uintptr_t)request))
+		return false;
 	if (admission.prefix.size == 0 && !node->agent && catalog_has_namespaces(node->catalog) == 0)
 		return true;
 	return request_visit_fields(message, admit_field, &admission);
@@ -316,12 +421,29 @@ void request_mark_command(const struct request *request, struct arena *arena, Lo
 	buffer_finish(&person);
 }
 
+/* An id in a change without a namespace can belong to any. The object of a job is its stored name already. */
+struct slice namespace_of_audit(const struct request *request, char ret_prefix[NAME_PREFIX_SIZE])
+{
+	const Clusterd__Wire__Request *message = request->message;
+	const ProtobufCFieldDescriptor *field;
+	const uint64_t *instance = request_body_field(message, "instance", &field);
+	if (request_type_of(message)->reach == REACH_CLUSTER || message->body_case == BODY(DELETE_NAMESPACE))
+		return SLICE("");
+	if (message->namespace_name[0] == '\0' && instance != nullptr && !request->node->agent &&
+	    catalog_prefix_of_id(request->node->catalog, ID_OF_INSTANCE, *instance, ret_prefix) == 1)
+		return slice_of(ret_prefix);
+	return is_in_namespace(message) ? request_prefix(request, ret_prefix) : SLICE("");
+}
+
 void request_delete_namespace(const struct request *request)
 {
 	Log__Entry command = ENTRY_DELETE_NAMESPACE(.name = bytes_of(request->message->delete_namespace->name));
+	const char *chosen = request->message->namespace_name;
 	struct error error;
 	if (namespace_check(to_slice(command.delete_namespace->name), &error) != 0)
 		request_refuse(request, error.code, "%s", error.text);
+	else if (namespace_has_prefix(chosen) && strcmp(chosen, request->message->delete_namespace->name) != 0)
+		request_refuse(request, ERR_UNSUPPORTED, CHANGES_CLUSTER, chosen);
 	else
 		request_propose(request, &command);
 }

@@ -13,6 +13,15 @@ int namespace_enter_offer(const struct credential *credential, Clusterd__Wire__O
                           struct error *error);
 bool namespace_check_request(const struct request *request);
 bool namespace_admits(const struct request *request);
+/* These two check a workflow and an instance that are not fields of the request, such as those of a link. */
+bool namespace_admits_name(const struct request *request, const char *name);
+bool namespace_admits_instance(const struct request *request, uint64_t id);
+/* The name of a token is unique in the cluster, like an id, so a caller without a namespace can give any. */
+bool namespace_admits_token(const struct request *request, const char *name);
+/* Whether the caller sees a token of this namespace. The tokens without one, such as personal ones, are in `default`. */
+bool request_sees_token(const struct request *request, struct slice namespace);
+/* Returns the prefix of the namespace to which the request's row in the audit table belongs. */
+struct slice namespace_of_audit(const struct request *request, char ret_prefix[NAME_PREFIX_SIZE]);
 
 static inline struct slice request_prefix(const struct request *request, char ret_prefix[NAME_PREFIX_SIZE])
 {

@@ -9,6 +9,7 @@
 #include "node/api/handlers.h"
 #include "queries/instance_statements.h"
 #include "records/name_patterns.h"
+#include "records/problem_owner.h"
 #include "records/version.h"
 #include "wire/actions.h"
 #include "workflow/code/declaration.h"
@@ -394,7 +395,16 @@ const char *cluster_part_backups(const Clusterd__Wire__Request *message)
 const char *cluster_part_links(const Clusterd__Wire__Request *message)
 {
 	const Clusterd__Wire__RevokeLinks *body = message->revoke_links;
+	if (body->link[0] != '\0' && !link_find(slice_of(body->link), &(struct link_claims){0}))
+		return "revoking a link by its id, which does not tell its namespace; give its URL";
 	return body->all || body->issuer[0] != '\0' ? "revoking the links of other namespaces" : nullptr;
+}
+
+const char *cluster_part_problem(const Clusterd__Wire__Request *message)
+{
+	const Clusterd__Wire__AcknowledgeProblem *body = message->acknowledge_problem;
+	return problem_is_of_cluster(slice_of(body->kind), slice_of(body->subject)) ? "the problems of the cluster"
+	                                                                            : nullptr;
 }
 
 const char *cluster_part_watch(const Clusterd__Wire__Request *message)

@@ -54,7 +54,7 @@ link_rule link_allows; /* This one applies the request's row. */
 /* A finder returns what makes a request concern the whole cluster although its type does not, or NULL. */
 typedef const char *cluster_part_finder(const Clusterd__Wire__Request *message);
 cluster_part_finder cluster_part_backups, cluster_part_links, cluster_part_watch, cluster_part_host_files,
-	cluster_part_secret;
+	cluster_part_secret, cluster_part_problem;
 
 /* --- the audit table --- */
 

@@ -564,12 +564,17 @@ void request_create_token(const struct request *request)
 	enum token_role role;
 	struct token_scope scope;
 	struct error error;
+	/* A personal token is a matter of the whole cluster, so it can be created in `default`. */
+	const char *namespace = body->user[0] != '\0' &&
+	                                        strcmp(request->message->namespace_name, NAMESPACE_DEFAULT) == 0
+	                                ? ""
+	                                : request->message->namespace_name;
 	if (!may_change(request, body->name))
 		return;
 	if (token_scope_parse(slice_of(body->role), slice_of(body->workflows), slice_of(body->keys), &role, &scope,
 	                      &error) != 0 ||
 	    token_user_parse(role, slice_of(body->user), &scope, &error) != 0 ||
-	    token_namespace_parse(slice_of(request->message->namespace_name), &scope, &error) != 0) {
+	    token_namespace_parse(slice_of(namespace), &scope, &error) != 0) {
 		request_refuse(request, error.code, "%s", error.text);
 	} else if (body->ttl_ms > TOKEN_TTL_MAX) {
 		request_refuse(request, ERR_INVALID,
@@ -587,7 +592,7 @@ void request_create_token(const struct request *request)
 		command.token->keys = bytes_of(scope.keys);
 		command.token->user = bytes_of(scope.user);
 		command.token->uid = people_find_uid(node, scope.user);
-		command.token->namespace_name = bytes_of(request->message->namespace_name);
+		command.token->namespace_name = bytes_of(namespace);
 		command.token->ttl_ms = (msec)body->ttl_ms;
 		command.token->identity = body->identity;
 		command.token->envelope = to_bytes(buffer_slice(&envelope));
@@ -619,30 +624,13 @@ bool token_seal_part(const struct request *request, const Clusterd__Wire__Part *
 
 void request_revoke_token(const struct request *request)
 {
-	Log__Entry command = ENTRY_TOKEN();
-	command.token->name = bytes_of(request->message->revoke_token->name);
-	if (may_change(request, request->message->revoke_token->name))
-		request_propose(request, &command);
-}
-
-/* The clocks of the nodes may differ, so the expiry has only a generous bound. */
-void request_log_out(const struct request *request)
-{
-	const Clusterd__Wire__Caller *caller = request->message->caller;
-	uint64_t expires = request->message->log_out->expires_ms;
-	Log__Entry command = ENTRY_TOKEN();
-	if (caller == NULL || caller->identity.len != TOKEN_IDENTITY_SIZE || expires == 0 ||
-	    expires > (uint64_t)(node_time(request->node) + 2 * LOGIN_MS)) {
-		request_refuse(request, ERR_INVALID, "only the login of a browser can log out");
-		return;
-	}
-	command.token->identity = caller->identity;
-	command.token->login_expires_ms = (msec)expires;
-	request_propose(request, &command);
+	const char *name = request->message->revoke_token->name;
+	if (may_change(request, name) && namespace_admits_token(request, name))
+		request_propose(request, &ENTRY_TOKEN(.name = bytes_of(name)));
 }
 
 struct listing {
-	const struct node *node;
+	const struct request *request;
 	struct json_writer json;
 };
 
@@ -657,9 +645,11 @@ static void write_optional(struct json_writer *json, const char *key, struct sli
 static void write_token(void *context, const struct catalog_token *row)
 {
 	struct listing *listing = context;
-	const struct node *node = listing->node;
+	const struct node *node = listing->request->node;
 	struct json_writer *json = &listing->json;
 	unsigned char key[TOKEN_KEY_SIZE];
+	if (!request_sees_token(listing->request, row->namespace))
+		return;
 	const char *state = decrypt(node, row->name, row->envelope, key) ? "active" : "unusable";
 	explicit_bzero(key, sizeof key);
 	if (row->expires_ms != 0 && row->expires_ms <= node->host->clock.wall(node->context))
@@ -683,7 +673,7 @@ static void write_token(void *context, const struct catalog_token *row)
 void request_list_tokens(const struct request *request)
 {
 	struct buffer text = BUFFER_EMPTY;
-	struct listing listing = {request->node, {.out = &text}};
+	struct listing listing = {request, {.out = &text}};
 	json_begin_array(&listing.json, NULL);
 	int code = catalog_tokens(request->node->catalog, write_token, &listing);
 	json_end_array(&listing.json);

@@ -92,7 +92,7 @@ int token_namespace_parse(struct slice name, struct token_scope *scope, struct e
 	if (name.size != 0 && (scope->user[0] != '\0' || namespace_is_personal(name)))
 		return error_set(error, ERR_INVALID,
 		                 "personal tokens, and no others, have the namespace " NAMESPACE_OF_PERSON
-		                 "USER; create them without one");
+		                 "USER; create them with `--namespace default`");
 	if (scope->user[0] != '\0')
 		namespace_of_person(slice_of(scope->user), scope->namespace);
 	else if (name.size != 0 && namespace_check(name, error) != 0)

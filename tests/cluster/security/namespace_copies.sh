@@ -9,7 +9,10 @@ CLUSTERD=$1 CLUSTERCTL=$2
 cd "$work" && chmod 755 . || exit 1
 CLUSTERD_NAMESPACE=staging start_node --http 127.0.0.1:0 --dns 127.0.0.1:0 # which waits in that namespace
 address=$(head -n 1 "$data/endpoint") url=$(head -n 1 "$data/http-endpoint")
-of() { ctl --namespace "$1" "${@:2}" 2>&1; }
+of() {
+	ctl --namespace "$1" "${@:2}" 2>&1 | sed "/^namespace: $1\$/d"
+	return "${PIPESTATUS[0]}"
+}
 as() { "$CLUSTERCTL" --address "$address" --token-file "$1.token" --timeout $((60 * slowness))s "${@:2}" 2>&1; }
 value() { of "$1" sql "$2" | tail -n +2 | xargs; }
 is() { [ "$(value "$1" "$2")" = "$3" ]; }
@@ -70,16 +73,35 @@ has "the catalog lists short names" "$(of team catalog list job -o jsonl)" '"nam
 mkdir -p project/deep && echo team >project/.clusterd-namespace
 same "a file chooses one" "$(cd project/deep && ctl kv get setting)" hidden-team
 same "the variable comes first" "$(cd project && CLUSTERD_NAMESPACE=staging ctl kv get setting)" hidden-staging
-has "a restore refuses a chosen namespace" "$(cd project && ctl backup restore --volume db/data --replace 2>&1)" "names as team~NAME"
+has "a restore of all volumes refuses a chosen namespace" "$(cd project && ctl backup restore --volumes 2>&1)" "--namespace default"
+for words in "store delete a b" "extension load kafka" "registry logout a" "node drain a" "namespace delete staging"; do
+	# shellcheck disable=SC2086 # a list of words
+	has "the file keeps $words from the cluster" "$(cd project && ctl $words 2>&1)" "--namespace default"
+done
+same "a command that reads the cluster works" "$(of team member list | wc -l)" 2
+has "unless a confined token would find nothing" "$(as team notices status)" "is for the whole cluster"
+for words in "job restart team~db" "workflow cancel team~held" "workflow cancel --all -p team~Hold" "volume move team~db data"; do
+	# shellcheck disable=SC2086 # a list of words
+	has "$words has a stored name" "$(ctl $words 2>&1)" "--namespace team"
+done
+has "a read can have one" "$(ctl volume export team~db data --live | tar -xO)" hidden-team
+has "a move finds the volume of the namespace" "$(of team volume move db data --cancel)" "is not being moved"
+cp shop.flow project/deep
+has "apply uses the file of its directory, and says so" "$(ctl apply -p shop --dry-run project/deep 2>&1)" "namespace: team"
+has "the option wins" "$(ctl --namespace staging apply -p shop --dry-run project/deep 2>&1)" "namespace: staging"
+has "the variable must agree" "$(CLUSTERD_NAMESPACE=staging ctl apply -p shop project/deep 2>&1)" "CLUSTERD_NAMESPACE names staging"
+mkdir second && echo staging >second/.clusterd-namespace
+has "and so must the working directory" "$(cd second && ctl compose -f ../project/deep/shop.flow down 2>&1)" "working directory names staging"
+has "a namespace does not speak for the cluster" "$(as team problems)" "No problems in the namespace team"
 if [ "$(id -u)" = 0 ] && chown nobody project/.clusterd-namespace; then
 	has "the file of another user is refused" "$(cd project && ctl kv get setting 2>&1)" "belongs to another user"
 	has "by Python too" "$(cd project && PYTHONPATH=$here/../../../sdk/python CLUSTERD_DATA_DIR=$data \
 		python3 -Bc 'import clusterd; clusterd.Client().sql("SELECT 1")' 2>&1)" "belongs to another user"
 fi
-has "a stored name does not get a key of default" "$(ctl workflow start team~Hold --key other 2>&1)" "another namespace"
+has "a stored name does not get a key of default" "$(ctl workflow start team~Hold --key other 2>&1)" "--namespace team"
 has "nor the reverse" "$(ctl workflow start Hold --key team~other 2>&1)" "another namespace"
 extra=$(of apps kv put a b >/dev/null && of apps process register <(grep '^workflow Hold' shop.flow) >/dev/null && of apps workflow start Hold)
-ctl workflow cancel --all -p apps~Hold --yes >/dev/null 2>&1
+of apps workflow cancel --all -p Hold --yes >/dev/null
 until_true "a bulk action follows one" is apps "SELECT state FROM pi_instance WHERE id = $extra" cancelled
 is default "SELECT state FROM pi_instance WHERE key = 'held'" running || fail "and it also cancels that of default"
 echo 'job lacks { secrets = {A: "absent"}  exec = ["true"] } workflow Bad() -> Text { fail("no") }' >lacks.flow
@@ -92,7 +114,7 @@ of apps workflow start Bad >/dev/null
 remedies() { of apps problems | grep -q "clusterctl --namespace apps workflow"; }
 until_true "and so has the remedy of a problem" remedies
 same "which is not another namespace's" "$(of team problems | grep -c Bad)" 0
-for words in "default workflow purge --force" "staging workflow purge --force" "staging link revoke --all" "staging setting set retention 1d"; do
+for words in "staging workflow purge --force" "staging link revoke --all" "staging setting set retention 1d"; do
 	# shellcheck disable=SC2086 # a list of words
 	has "the namespace $words is refused" "$(of $words)" "would change the whole cluster"
 done
@@ -242,7 +264,7 @@ as staging kv delete setting >/dev/null
 ctl token revoke staging 2>/dev/null
 same "an empty one is deleted" "$(ctl namespace delete staging 2>&1)" ""
 has "its name is not used again" "$(of staging kv put a b)" "definitions of a deleted namespace"
-has "and its workflows do not start" "$(ctl workflow start staging~Hold 2>&1)" "has been deleted"
+has "and its workflows do not start" "$(of staging workflow start Hold)" "has been deleted"
 same "the rows and tasks of another are unchanged" "$(everything team)" "$before"
 same "and so is its volume" "$(of team exec db -- cat data/rows)" hidden-team
 

@@ -62,7 +62,7 @@ id=$(sql "SELECT id FROM pi_instance WHERE key = 'user-daemon~mine'")
 has "another person cannot read it" "$(as bin workflow logs "$id")" "$id"
 same "nor find it" "$(as bin sql "SELECT count(*) FROM pi_instance WHERE id = $id" | tail -n 1 | xargs)" 0
 has "nor download its result" "$(as bin file get "$(sha256sum <first/out | cut -c 1-64)")" "there is no file with the hash"
-has "write cannot start it" "$(as writer workflow start 'user-daemon~Large')" "permission denied"
+has "write cannot start it" "$(as writer --namespace user-daemon workflow start Large)" "permission denied"
 has "nor fork it" "$(as writer workflow fork "$id")" "permission denied"
 has "nor register in its namespace" "$(as writer --namespace user-daemon process register bin.flow)" "permission denied"
 has "no step runs as root" "$(as root run root.flow -p Large)" "cannot run as root"

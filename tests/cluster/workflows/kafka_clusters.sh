@@ -139,6 +139,26 @@ until_true "none is missing" published
 same "and there is no gap but that of the restore" "$(grep '"gap"' "$work/Results" | grep -vc restored)" 0
 until_true "the cluster then deletes them" query_is third "$kept" 0
 
+# The bridge serves only the namespace default.
+
+staging() { of third --namespace staging "$@" 2>&1 | grep -v '^namespace: '; }
+has "it cannot be loaded in another" "$(staging extension load kafka "brokers=$brokers" prefix=staging)" "--namespace default"
+echo 'workflow Hold() -> Number { signal("go") as Number }' >"$work/hold.flow"
+staging process register "$work/twice.flow" "$work/hold.flow" >/dev/null
+of third extension unload kafka
+staging workflow delete "$(staging workflow start Echo 3001 --wait >/dev/null && staging sql "SELECT id FROM pi_instance" | tail -n 1 | xargs)" >/dev/null
+same "the copies of its events have no content" "$(query third "SELECT DISTINCT kind FROM unpublished_event")" foreign
+held=$(staging workflow start Hold)
+load third
+send Command '{"start":"staging~Echo","arguments":{"n":3002}}' "{\"signal\":\"go\",\"instance\":$held,\"value\":3003}"
+until_true "its commands are dead letters" metric_is third dead_letters 2
+until_true "the position passes its events" caught_up
+of third workflow start Echo 3004 --wait >/dev/null
+until_true "later events are published" grep -q '"result":3004' "$work/Results"
+same "but not its own, and they are no gap" "$(grep -E ":300[123]\b|\"instance\":$held,|foreign|\"gap\"" "$work/Results" | grep -vc restored)" 0
+until_true "the copies are deleted" query_is third "$kept" 0
+until_true "and the bridge has caught up" caught_up
+
 of third extension unload kafka
 of third workflow start Echo 2000 --key expired --wait >/dev/null
 of third workflow delete expired >/dev/null

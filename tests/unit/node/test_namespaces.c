@@ -1,6 +1,6 @@
 /* The rules for the names of namespaces. */
 #include "records/name_patterns.h"
-#include "records/namespace.h"
+#include "records/namespace_advice.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -37,16 +37,29 @@ static void a_recommended_command_reaches_the_namespace(void **state)
 		SLICE("`clusterctl secret put a~x`, `clusterctl volume move a~db`, clusterctl jobs of a~y. Run: "
 	              "clusterctl backup restore a~db/data. Then a~db starts: clusterctl problems"),
 		&text);
-	assert_string_equal(
-		buffer_string(&text),
-		"`clusterctl --namespace a secret put x`, `clusterctl volume move a~db`, clusterctl jobs of y. Run: "
-		"clusterctl backup restore a~db/data. Then db starts: clusterctl --namespace a problems");
+	assert_string_equal(buffer_string(&text), "`clusterctl --namespace a secret put x`, `clusterctl --namespace a "
+	                                          "volume move db`, clusterctl jobs of y. "
+	                                          "Run: clusterctl --namespace a backup restore db/data. Then db "
+	                                          "starts: clusterctl --namespace a problems");
 	buffer_append_string(&text, " clusterctl logs db");
 	namespace_advise(SLICE("a"), buffer_slice(&text), &again);
 	assert_string_equal(strstr(buffer_string(&again), "starts"),
 	                    "starts: clusterctl --namespace a problems clusterctl --namespace a logs db");
 	buffer_finish(&text);
 	buffer_finish(&again);
+}
+
+static void a_recommended_command_has_no_stored_name(void **)
+{
+	struct buffer text = BUFFER_EMPTY;
+	namespace_resolve_advice(SLICE("a~db waits; `clusterctl backup restore --volume all-jobs/a~x`, `clusterctl job "
+	                               "files 7 x/a~b`, `clusterctl secret put user-x~y`, clusterctl job stop 'a~db'"),
+	                         &text);
+	assert_string_equal(
+		buffer_string(&text),
+		"a~db waits; `clusterctl --namespace a backup restore --volume all-jobs/x`, `clusterctl job "
+		"files 7 x/a~b`, `clusterctl secret put user-x~y`, clusterctl --namespace a job stop 'db'");
+	buffer_finish(&text);
 }
 
 static void every_user_has_a_namespace_of_its_own(void **state)
@@ -86,6 +99,7 @@ int main(void)
 		cmocka_unit_test(a_prefix_is_a_label_and_a_tilde),
 		cmocka_unit_test(messages_lose_only_whole_prefixes),
 		cmocka_unit_test(a_recommended_command_reaches_the_namespace),
+		cmocka_unit_test(a_recommended_command_has_no_stored_name),
 		cmocka_unit_test(every_user_has_a_namespace_of_its_own),
 		cmocka_unit_test(a_pattern_matches_within_its_namespace),
 	};

@@ -3,6 +3,7 @@
 #include "stage.h"
 
 #include "ask.h"
+#include "chosen_namespace.h"
 #include "input.h"
 #include "executor/files/file_io.h"
 #include "records/namespace.h"
@@ -502,8 +503,10 @@ bool compose_try_cluster(struct compose *compose)
 {
 	struct context *context = compose->context;
 	struct client_options options = client_options_of(context);
-	return context->client != NULL ||
-	       (!GIVEN(compose, "--offline") && client_open(&options, &context->client, &context->error) == 0);
+	if (context->client == NULL && !GIVEN(compose, "--offline") &&
+	    client_open(&options, &context->client, &context->error) == 0)
+		apply_namespace_rules(context->client);
+	return context->client != NULL;
 }
 
 int compose_judge(struct compose *compose, bool with_warnings)

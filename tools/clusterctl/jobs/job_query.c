@@ -2,6 +2,7 @@
 #include "job_query.h"
 
 #include "ask.h"
+#include "chosen_namespace.h"
 
 #include "process/unix_user.h"
 #include "queries/people.h"
@@ -44,7 +45,7 @@ static int look_up_name(struct context *context, const char *name, struct job_re
 	job->id = (uint64_t)cell_number(row, 0);
 	job->ambiguous = cell_number(row, 1) > 1;
 	job->newest_own = (uint64_t)cell_number(row, 2);
-	return code;
+	return code == 0 ? note_looked_up_name(context, name) : code;
 }
 
 static bool is_name(const char *word)

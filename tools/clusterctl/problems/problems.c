@@ -6,6 +6,7 @@
 #include "lang/parser.h"
 #include "records/version.h"
 #include "queries/problem_statements.h"
+#include "queries/problems.h"
 
 enum column { KIND, SUBJECT, SEVERITY, CAUSE, REMEDY, SINCE, INSTANCE, JOB, ACKNOWLEDGED };
 
@@ -29,9 +30,18 @@ static void print_paragraphs(struct slice rows)
 		printf("  remedy: %s\n", json_text(json_at(row, REMEDY), &text));
 		gap = "\n";
 	}
-	if (*gap == '\0')
-		puts("No problems.");
 	buffer_finish(&text);
+}
+
+/* A namespace hides the problems of the cluster. */
+static void print_no_problems(struct context *context)
+{
+	struct slice row;
+	try_row(context, SQL(CALLING_NAMESPACE), &row);
+	if (cell_text(context, row, 0)[0] != '\0')
+		printf("No problems in the namespace %s.\n", cell_text(context, row, 0));
+	else
+		puts("No problems.");
 }
 
 static int ask_problems(struct context *context, bool for_people, const char *job, struct reply *ret_reply)
@@ -70,11 +80,13 @@ void print_problem_summary(struct context *context)
 		printf("%s ", json_text(json_at(row, KIND), &text));
 		printf("%s\n", json_text(json_at(row, SUBJECT), &text));
 	}
-	if (count == 0)
-		puts("\nNo problems.");
-	else
+	if (count == 0) {
+		putchar('\n');
+		print_no_problems(context);
+	} else {
 		printf("%zu problem%s. For causes and remedies, run: clusterctl problems\n", count,
 		       count == 1 ? "" : "s");
+	}
 	buffer_finish(&text);
 	reply_finish(&reply);
 }
@@ -151,8 +163,10 @@ int run_problems(struct context *context, const struct arguments *arguments)
 		return report(context);
 	if (!for_people)
 		output_rows(context->form, &reply, stdout);
-	else if (json_count(reply.payload) > 0 || !quorum.disks_hang)
+	else if (json_count(reply.payload) > 0)
 		print_paragraphs(reply.payload);
+	else if (!quorum.disks_hang)
+		print_no_problems(context);
 	if (quorum.disks_hang && flag_given(arguments, "--check"))
 		code = EXIT_FAILED;
 	JSON_EACH (row, reply.payload) {

@@ -205,6 +205,7 @@ static int find_last_digest(struct context *context, struct slice name, const ch
 	char *tagged = image_name_tagged(name);
 	struct slice row;
 	int code = try_row(context, SQL(DIGEST_OF_TAG, tagged), &row);
+	code = code == ERR_DENIED ? 0 : code; /* A confined token cannot read that table, and so has no digest. */
 	mem_free(tagged);
 	*ret_digest = cell_text(context, row, 0);
 	if (code == 0)

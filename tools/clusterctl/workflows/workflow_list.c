@@ -1,5 +1,6 @@
 /* The commands that select instances: `workflow list`, `workflow count`, and the lookup of an instance by its key. */
 #include "ask.h"
+#include "chosen_namespace.h"
 #include "show_options.h"
 #include "show_values.h"
 #include "timeline.h"
@@ -28,7 +29,7 @@ int find_instance(struct context *context, const char *word, uint64_t *ret_id)
 	*ret_id = (uint64_t)json_number(json_at(json_at(reply.payload, 0), 0));
 	reply_finish(&reply);
 	if (*ret_id != 0)
-		return 0;
+		return note_looked_up_name(context, filter.key);
 	print_error("there is no workflow with the key \"%s\"%s", filter.key,
 	            prefixed ? "" : ", and a workflow id must be a positive integer");
 	return prefixed ? EXIT_FAILED : EXIT_USAGE;

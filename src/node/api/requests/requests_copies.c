@@ -4,11 +4,13 @@
 
 #include "base/json_reader.h"
 #include "catalog/tables/backups.h"
+#include "catalog/tables/jobs/host_paths.h"
 #include "node/cluster/cluster.h"
 #include "node/jobs/jobs.h"
 #include "node/replication/replication.h"
 
 #include <limits.h>
+#include <stdio.h>
 
 static int add_secrets(struct node *node, struct copy_inventory *inventory)
 {
@@ -92,13 +94,40 @@ void request_forget_replica(const struct request *request)
 		               GOSSIP_NAME_MAX, who);
 }
 
+/* A path belongs to the namespace of the jobs that write to it, or to `default` if they are in several. */
+struct path_owner {
+	bool has_user;
+	char name[NAMESPACE_MAX + 1];
+};
+
+static void add_user(void *context, const struct catalog_host_path *row)
+{
+	struct path_owner *owner = context;
+	struct slice name = name_namespace(row->job);
+	if (row->job.size == 0) /* This row says that the path has been forgotten. */
+		return;
+	if (name.size == 0 || (owner->has_user && !slice_is(name, owner->name)))
+		name = SLICE(NAMESPACE_DEFAULT);
+	snprintf(owner->name, sizeof owner->name, "%.*s", SLICE_ARGS(name));
+	owner->has_user = true;
+}
+
 void request_change_host_path(const struct request *request)
 {
 	const Clusterd__Wire__ChangeHostPath *body = request->message->forget_host_path; /* The two share a union. */
 	bool forgets = request->message->body_case == CLUSTERD__WIRE__REQUEST__BODY_FORGET_HOST_PATH;
+	const char *chosen = request->message->namespace_name;
+	struct path_owner owner = {.name = NAMESPACE_DEFAULT};
 	if (body->path[0] != '/' || strlen(body->path) >= PATH_MAX || strlen(body->member) > GOSSIP_NAME_MAX)
 		request_refuse(request, ERR_INVALID,
 		               "name a node and an absolute path, as `clusterctl copies` shows them");
+	else if (catalog_host_path_users(request->node->catalog, slice_of(body->member), slice_of(body->path), add_user,
+	                                 &owner) != 0)
+		request_catalog_fails(request);
+	else if (chosen[0] != '\0' && strcmp(chosen, owner.name) != 0)
+		request_refuse(request, ERR_CONFLICT,
+		               "the path does not belong to the namespace %s; repeat it with `--namespace %s`", chosen,
+		               owner.name);
 	else if (forgets && host_paths_is_in_use(request->node, body->member, slice_of(body->path)))
 		request_refuse(request, ERR_CONFLICT,
 		               "a running task uses the path; stop its job or drain %s first, or give the path the "

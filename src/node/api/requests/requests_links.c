@@ -140,11 +140,16 @@ void request_revoke_links(const struct request *request)
 {
 	Log__Entry command = ENTRY_REVOKE_LINKS();
 	char target[TARGET_SIZE];
+	struct link_claims link;
 	struct error error;
 	if (read_target(request->node, request->message->revoke_links, target, &error) != 0) {
 		request_refuse(request, error.code, "%s", error.text);
 		return;
 	}
+	if (link_find(slice_of(request->message->revoke_links->link), &link) &&
+	    !(link.kind == LINK_START ? namespace_admits_name(request, link.name)
+	                              : namespace_admits_instance(request, link.instance)))
+		return;
 	command.revoke_links->target = bytes_of(target);
 	command.audit = &LOG_AUDIT(.object = bytes_of(target));
 	request_propose(request, &command);

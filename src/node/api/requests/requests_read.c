@@ -32,15 +32,17 @@ void request_query(const struct request *request)
 	struct buffer patterns = BUFFER_EMPTY;
 	struct link_claims link;
 	const Clusterd__Wire__Caller *caller = request->message->caller;
-	char *names[] = {caller != NULL ? caller->name : (char[]){CLUSTER_TOKEN_NAME}, caller != NULL ? caller->user : (char[]){""}};
+	char *names[] = {caller != NULL ? caller->name : (char[]){CLUSTER_TOKEN_NAME},
+	                 caller != NULL ? caller->user : (char[]){""}};
 	if (!request_settled(request))
 		return;
 	snprintf(query.viewer.person, sizeof query.viewer.person, "%s",
 	         request_person(request) != NULL ? request_person(request) : "");
-	/* As long as everything is in `default`, its views would only cost time. */
+	/* As long as everything is in `default`, its views would only cost time. A scope has views of its own. */
+	bool has_only_scope = request_is_scoped(request) && !query.viewer.is_confined;
 	if ((query.viewer.is_confined && caller->kind == CREDENTIAL_NAMED) ||
 	    strcmp(request->message->namespace_name, NAMESPACE_DEFAULT) != 0 ||
-	    catalog_has_namespaces(request->node->catalog) != 0)
+	    (!has_only_scope && catalog_has_namespaces(request->node->catalog) != 0))
 		snprintf(query.viewer.namespace, sizeof query.viewer.namespace, "%s", request->message->namespace_name);
 	if (strcmp(body->sql, WHO_ASKS) == 0) {
 		query.parameters = names;
@@ -67,7 +69,8 @@ void request_save_snapshot(const struct request *request)
 		return;
 	}
 	if (request_settled(request))
-		request->node->host->clients.save_snapshot(request->node->context, request->connection, request->stream);
+		request->node->host->clients.save_snapshot(request->node->context, request->connection,
+		                                           request->stream);
 }
 
 void request_wait_instance(const struct request *request)
@@ -144,7 +147,8 @@ static void inspect_graph(const struct request *request, const Clusterd__Wire__I
 {
 	struct buffer text = BUFFER_EMPTY;
 	struct error error = {0};
-	const struct definition *workflow = registry_find(machine_registry(request->node->machine), slice_of(what->name), what->version);
+	const struct definition *workflow = registry_find(machine_registry(request->node->machine),
+	                                                  slice_of(what->name), what->version);
 	if (workflow == NULL)
 		request_unknown(request, "workflow", slice_of(what->name), what->version);
 	else if (diagram_print(workflow, what->format, &text, &error) != 0)

@@ -1,6 +1,7 @@
 #include "node/api/consistency.h"
 #include "node/api/handlers.h"
 
+#include "wire/crypto/login_token.h"
 #include "wire/crypto/secret.h"
 
 #include <inttypes.h>
@@ -12,7 +13,8 @@
 
 static struct slice shown_secret(const struct request *request)
 {
-	return (struct slice){(const char *)request->message->session_secret.data, request->message->session_secret.len};
+	return (struct slice){(const char *)request->message->session_secret.data,
+	                      request->message->session_secret.len};
 }
 
 /* The session of a named token or a task belongs to that credential, with or without a secret. */
@@ -140,4 +142,20 @@ void request_keep_session(const struct request *request)
 		               session);
 	else
 		respond_opened(node, request->connection, request->stream, session);
+}
+
+/* The clocks of the nodes may differ, so the expiry has only a generous bound. */
+void request_log_out(const struct request *request)
+{
+	const Clusterd__Wire__Caller *caller = request->message->caller;
+	uint64_t expires = request->message->log_out->expires_ms;
+	Log__Entry command = ENTRY_TOKEN();
+	if (caller == NULL || caller->identity.len != TOKEN_IDENTITY_SIZE || expires == 0 ||
+	    expires > (uint64_t)(node_time(request->node) + 2 * LOGIN_MS)) {
+		request_refuse(request, ERR_INVALID, "only the login of a browser can log out");
+		return;
+	}
+	command.token->identity = caller->identity;
+	command.token->login_expires_ms = (msec)expires;
+	request_propose(request, &command);
 }
