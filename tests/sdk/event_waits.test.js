@@ -1,7 +1,7 @@
 // A wait gets the same events on a node and in a TestCluster. A client lists events, and a test node skips time.
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { Client, TimeoutError, Worker } from "clusterd";
+import { Client, NonRetryableError, TimeoutError, Worker } from "clusterd";
 import { startNode, TestCluster } from "clusterd/testing";
 import { z } from "zod";
 
@@ -48,9 +48,23 @@ worker.workflow("Late", async (ctx) => {
 worker.workflow("Own", (ctx) => ctx.event("own"), { on: "own" });
 const user = { record: [{ name: "id", type: "text" }] };
 worker.workflow("Greet", async () => 1, { on: "joined", parameters: [{ name: "value", type: { list: user } }] });
-worker.workflow("Cancellable", (ctx) =>
-  event(ctx, { timeoutMs: 0 }).catch(() => ctx.race([event(ctx), ctx.run("charge", () => "charged")])),
-);
+const charges = []; // These are the orders for which a charge has begun.
+const declined = new Set();
+function chargeCard({ order }) {
+  charges.push(order);
+  if (declined.has(order)) throw new NonRetryableError("declined");
+  return "charged";
+}
+const charge = worker.task("Charge", chargeCard);
+const payments = {
+  run: (ctx, { order }) => ctx.run("charge", () => chargeCard({ order })),
+  call: (ctx, { order }) => ctx.call(charge, { order }),
+  child: (ctx, { order }) => ctx.start("Payment", { order }),
+};
+worker.workflow("Payment", payments.run);
+const branches = (ctx, args) => [ctx.event("cancelled", { key: args.order }), payments[args.how](ctx, args)];
+worker.workflow("Cancellable", (ctx, args) => ctx.race(branches(ctx, args)));
+worker.workflow("Heedless", (ctx, args) => Promise.all(branches(ctx, args)));
 const report = worker.task("Report", ({ args }) => args.day instanceof Date);
 worker.workflow("Failing", () => Promise.reject(new Error("as asked")), { onFailure: report });
 async function daily(ctx, { days }) {
@@ -83,15 +97,23 @@ async function followsTheRule(client, clock) {
   await clock.advance(0);
   assert.equal(await client.wait(failed + 1), true);
 
-  const cancelled = await client.start("Cancellable", {}, { delayMs: HOUR });
-  await client.emit("a", "cancelled", { key: cancelled });
+  for (const how of Object.keys(payments)) {
+    charges.length = 0;
+    const start = (name, order) => client.start(name, { order: `${order} ${how}`, how }, { delayMs: HOUR });
+    const ids = [await start("Cancellable", "a"), await start("Heedless", "b"), await start("Cancellable", "c")];
+    for (const order of ["a", "b"]) await client.emit("cancelled", "no", { key: `${order} ${how}` });
+    await clock.advance(HOUR + 1);
+    for (const result of ["no", ["no", "charged"], "charged"]) assert.deepEqual(await client.wait(ids.shift()), result);
+    assert.deepEqual(charges.toSorted(), [`b ${how}`, `c ${how}`]);
+  }
+
   let merged;
   for (const value of [1, 2]) {
     merged = await client.start("Late", {}, { key: "edit", debounceMs: HOUR });
     await client.emit("a", value, { key: merged });
   }
   await clock.advance(4 * HOUR);
-  assert.deepEqual([await client.wait(cancelled), await client.wait(merged)], ["cancelled", [2]]);
+  assert.deepEqual(await client.wait(merged), [2]);
 
   await client.emit("joined", [{ id: "1", plan: "pro" }], { key: 1 });
   await client.emit("joined", [{ id: "2" }], { key: 2 });
@@ -118,6 +140,30 @@ test("a TestCluster says how to end a wait", async () => {
 test("a node follows the rule, and reports the misfit", async () => {
   await followsTheRule(client, node);
   assert.equal((await client.sql("SELECT 1 FROM pi_history WHERE kind = 'signal_unhandled'")).length, 1);
+});
+
+for (const how of Object.keys(payments)) {
+  for (const repair of ["retry", "fork"]) {
+    test(`a ${repair} handles an event before it repeats a ${how}`, async () => {
+      const order = `${repair} ${how}`;
+      declined.add(order);
+      const id = await client.start("Cancellable", { order, how });
+      await assert.rejects(client.wait(id), /declined/);
+      declined.delete(order);
+      await client.emit("cancelled", "no", { key: order });
+      if (repair === "retry") await client.retry(id);
+      assert.equal(await client.wait(repair === "fork" ? await client.fork(id) : id), "no");
+      await node.advance(0);
+      assert.equal(charges.filter((one) => one === order).length, 1);
+    });
+  }
+}
+
+test("a large value is listed", async () => {
+  const value = { day: DAY, text: "x".repeat(1_100_000) };
+  await client.emit("large", value);
+  const [listed] = await Array.fromAsync(client.emitted({ name: "large" }));
+  assert.deepEqual(listed.value, value);
 });
 
 test("a node skips no further than asked, and interrupts no step", async () => {

@@ -83,12 +83,41 @@ async def own(ctx: Context) -> Any:
     return await ctx.event("own")
 
 
+charges: list[str] = []  # These are the orders for which a charge has begun.
+declined: set[str] = set()
+
+
+def charge_card(order: str) -> str:
+    charges.append(order)
+    if order in declined:
+        raise clusterd.NonRetryableError("declined")
+    return "charged"
+
+
+@worker.task
+def charge(order: str) -> str:
+    return charge_card(order)
+
+
 @worker.workflow
-async def cancellable(ctx: Context) -> Any:
-    try:
-        return await ctx.event("a", key=ctx.instance, timeout=0)
-    except TimeoutError:
-        return await ctx.race(event(ctx), ctx.run("charge", lambda: "charged"))
+async def payment(ctx: Context, order: str) -> str:
+    return await ctx.run("charge", charge_card, order)
+
+
+async def pay(ctx: Context, order: str, how: str) -> Any:
+    if how == "run":
+        return await ctx.run("charge", charge_card, order)
+    return await (ctx.call(charge, order) if how == "call" else ctx.start(payment, order))
+
+
+@worker.workflow
+async def cancellable(ctx: Context, order: str, how: str) -> Any:
+    return await ctx.race(ctx.event("cancelled", key=order), pay(ctx, order, how))
+
+
+@worker.workflow
+async def heedless(ctx: Context, order: str, how: str) -> Any:
+    return await asyncio.gather(ctx.event("cancelled", key=order), pay(ctx, order, how))
 
 
 @dataclasses.dataclass
@@ -98,6 +127,16 @@ class User:
 
 @worker.workflow(on="joined")
 async def greet(ctx: Context, value: list[User] | None) -> None:
+    pass
+
+
+@worker.workflow(on="mistaken")
+async def mistaken(ctx: Context, event: dict[str, Any]) -> None:
+    pass
+
+
+@worker.workflow(on="mistaken")
+async def mistyped(ctx: Context, event: User) -> None:
     pass
 
 
@@ -175,11 +214,40 @@ def test_a_rejected_start_does_not_hide_events(node: Node) -> None:
     assert node.client.wait(instance, 10 * SLOWNESS) == [1, 2]
 
 
-def test_a_wait_without_time_finds_an_earlier_cancellation(test: Any) -> None:
-    cancelled, other = (test.client.start(cancellable, delay=HOUR) for _ in range(2))
-    test.client.emit("a", "cancelled", key=cancelled)
+@pytest.mark.parametrize("how", ["run", "call", "child"])
+def test_no_step_begins_before_an_earlier_event_is_handled(test: Any, how: str) -> None:
+    charges.clear()
+    orders = {f"cancelled {how}": cancellable, f"ignored {how}": heedless, f"wanted {how}": cancellable}
+    instances = [test.client.start(function, order, how, delay=HOUR) for order, function in orders.items()]
+    for order in list(orders)[:2]:
+        test.client.emit("cancelled", "no", key=order)
     test.advance(HOUR + 1)
-    assert [test.client.wait(each, 10 * SLOWNESS) for each in (cancelled, other)] == ["cancelled", "charged"]
+    assert [test.client.wait(each, 10 * SLOWNESS) for each in instances] == ["no", ["no", "charged"], "charged"]
+    assert sorted(charges) == list(orders)[1:]
+
+
+@pytest.mark.parametrize("how", ["run", "call", "child"])
+@pytest.mark.parametrize("repair", ["retry", "fork"])
+@pytest.mark.parametrize("function", [cancellable, heedless])
+def test_a_repair_handles_an_event_before_it_repeats_a_step(node: Node, function: Any, repair: str, how: str) -> None:
+    client, order = node.client, os.urandom(8).hex()
+    declined.add(order)
+    instance = client.start(function, order, how)
+    with pytest.raises(clusterd.WorkflowError, match="declined"):
+        client.wait(instance, 10 * SLOWNESS)
+    declined.remove(order)
+    client.emit("cancelled", "no", key=order)
+    if repair == "retry":
+        client.retry(instance)
+    result = client.wait(client.fork(instance) if repair == "fork" else instance, 10 * SLOWNESS)
+    node.advance()
+    assert (result, charges.count(order)) == (("no", 1) if function is cancellable else (["no", "charged"], 2))
+
+
+def test_a_large_value_is_listed(node: Node) -> None:
+    value = {"text": "x" * 1_100_000}
+    node.client.emit("large", value)
+    assert next(node.client.emitted("large"))["value"] == value
 
 
 def test_an_added_field_fails_a_subscriber_and_the_event_is_listed(test: Any) -> None:
@@ -191,6 +259,14 @@ def test_an_added_field_fails_a_subscriber_and_the_event_is_listed(test: Any) ->
     test.client.wait(before + 2, 10 * SLOWNESS)
     assert [each["key"] for each in test.client.emitted("joined")] == [2, 1]
     assert [each["value"] for each in test.client.emitted("joined", key=2.0)] == [[{"id": "2"}]]
+
+
+def test_a_parameter_event_of_another_type_points_to_value(test: Any) -> None:
+    before = test.client.start(late)
+    test.client.emit("mistaken", {"id": "1"})
+    for subscriber in before + 1, before + 2:
+        with pytest.raises(clusterd.WorkflowError, match="its payload is in `value`"):
+            test.client.wait(subscriber, 10 * SLOWNESS)
 
 
 def test_a_simulation_says_how_to_end_a_wait() -> None:

@@ -130,6 +130,8 @@ def convert(execution: Execution, data: Any, types: Any, source: Operation[Any] 
     try:
         return delivery.first() if is_new else delivery.again(record)
     except Refusal as refusal:
+        if is_new and source is None:
+            execution.definition.check_event_name(data)
         error = refusal.about(delivery.where)
         raise error if is_new else Blocked("error", f"cannot convert {delivery.what}: {error}") from refusal.__cause__
 

@@ -155,7 +155,19 @@ class Definition:
 
     def decode(self, arguments: Arguments, types: Any = None) -> dict[str, Any]:
         """Returns the keyword arguments for the function."""
-        return unpack_arguments(arguments, types, self.hints)
+        try:
+            return unpack_arguments(arguments, types, self.hints)
+        except TypeError:
+            self.check_event_name(arguments)
+            raise
+
+    def check_event_name(self, arguments: Arguments) -> None:
+        """Raises TypeError if a subscriber has the wrong type for the name of the event that has started it."""
+        if "on" in self.settings and arguments.get("event") in self.settings["on"]:
+            try:
+                unpack_arguments({"event": arguments["event"]}, None, self.hints)
+            except TypeError as error:
+                raise TypeError(f"{error}; `event` is the event's name, and its payload is in `value`") from None
 
     def _members(self) -> list[dict[str, Any]]:
         members = []

@@ -25,6 +25,7 @@ from .comparison import Comparison
 from .context import Context
 from .definitions import Definition
 from .errors import Blocked, NondeterminismError, describe
+from .events import SIGNAL_PREFIX
 from .json_text import PlainText, encode, encode_value, parse_json
 from .logs import Log, current_log
 from .loop import Loop, handled_error, handling, nondeterminism, note_handling
@@ -551,6 +552,8 @@ class Execution:
         if not operation.recorded:
             drawn = b'"draws":%d,' % draws if draws else b""
             self.commands.append(Command(op, ref, self.seq, b'{"ref":%d,%b%b' % (ref, drawn, text[1:]), mark))
+            if op == "signal" and name.startswith(SIGNAL_PREFIX):  # The log may have an event for it already.
+                self.may_start = False
         elif (operation.recorded["op"], operation.recorded["name"]) != (op, name):
             self._differ(operation.recorded, f"issued {label({'op': op, 'name': name})}")
         elif op == "signal" and ("batch_max" in operation.recorded) != ("batch_max" in operation.members):

@@ -59,7 +59,8 @@ export async function* listEvents(transport: Transport, filter: EventFilter, ins
   const key = filter.key === undefined ? undefined : keyText(decode(packBare(filter.key, "the key")));
   const query = { name, key, instance, since: filter.since?.valueOf(), until: filter.until?.valueOf() };
   const rows = transport.list<EmittedEvent & { types?: unknown }>("/v1/event-log", query);
-  for await (const row of transport.coder.showAll(rows)) {
+  for await (const sent of rows) {
+    const row = await transport.coder.open(sent, false);
     const { types, ...event } = row;
     yield findEncoded(row).length > 0 ? row : { ...event, value: unpack(event.value, types) };
   }

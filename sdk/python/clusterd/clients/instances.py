@@ -131,6 +131,8 @@ class Instances(Storage):
             instance=None if instance is None else self._id(instance),
         )
         for row in rows:
+            if has_encoded(row):  # A large value is in a stored file.
+                row = self._coder.open(row, strict=False)
             if not has_encoded(row):
                 with contextlib.suppress(TypeError):
                     row["value"] = unpack(row["value"], row.get("types"), hint_for(name or "", type), "the event")

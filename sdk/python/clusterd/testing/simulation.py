@@ -415,8 +415,7 @@ class Simulation:
             counts = emit(self, command)
             return self._later(0, lambda: self._finish(instance, ref, {"value": counts}))
         if op == "start":
-            self._start_child(instance, command)
-            return
+            return self._start_child(instance, command)
         if op == "signal":
             if "timeout_ms" not in command:
                 return
@@ -562,6 +561,7 @@ class Simulation:
 
     def _attempt(self, instance: State, command: Entry, number: int) -> None:
         ref, name = command["ref"], command["name"]
+        self._offer(instance)  # An event that is due may cancel the step.
         if ref not in instance.open:
             return
         if instance.cancel == "asked":

@@ -5,6 +5,7 @@ import { scopes, type Scope } from "../ambient.js";
 import { ConversionError } from "../converters.js";
 import { describeIssues, type Schema, type WorkflowCode } from "../definitions.js";
 import { CancelledError, ClusterdError, describe, StepError } from "../errors.js";
+import { SIGNAL_PREFIX } from "../events.js";
 import { leavesBodyAlone, RECEIVED, through } from "../middleware.js";
 import { Outbox } from "../outbox.js";
 import { membersOf } from "../packed.js";
@@ -90,6 +91,7 @@ export class Execution {
   #warnings?: Set<string>;
   #failures?: Failures;
   #hasNewDefaults = false;
+  #hasNewEventWait = false; // The cluster has yet to search its log of events for one of the waits.
   #releaseBody?: () => void;
   #cancelComes = false;
   #cancelHasWaited = false;
@@ -115,9 +117,10 @@ export class Execution {
     return this.outgoingTrace ?? this.origin.traceparent;
   }
 
-  /** Whether a new run may start before it is recorded. It waits for new defaults, and for cancelled attempts. */
+  /** Whether a new run may start before it is recorded. It waits for new defaults, events and cancelled attempts. */
   mayStart(run: Run): boolean {
-    return !this.isAnswered && !this.#hasNewDefaults && !this.#cancelComes && !run.isCleanUp && !run.waitsForCall;
+    const awaitsCluster = this.#hasNewDefaults || this.#hasNewEventWait || run.waitsForCall;
+    return !this.isAnswered && !awaitsCluster && !this.#cancelComes && !run.isCleanUp;
   }
 
   /** Whether the body has yet to begin. The start then does not count as answered, so any worker takes it as new. */
@@ -134,6 +137,7 @@ export class Execution {
   deliverThen(outcomes: readonly Outcome[], until: number, done: () => void, stops?: () => boolean): void {
     let index = 0;
     this.#hasNewDefaults &&= this.commands.length > 0;
+    this.#hasNewEventWait &&= this.commands.length > 0;
     this.#cancelComes ||= outcomes.some(({ type, seq }) => type === "cancel" && seq <= until);
     this.#cancelHasWaited ||= outcomes.some((one) => one.type === "cancel" && one.since !== undefined);
     const resume = () => {
@@ -602,6 +606,7 @@ export class Execution {
     const trace = isMessage(open) && this.outgoingTrace ? `,"traceparent":"${this.outgoingTrace}"` : "";
     const extras = (isCleanUp ? ',"cleanup":true' : trace) + (draws > 0 ? `,"draws":${draws}` : "");
     if (!recorded) this.commands.push({ text: `{"op":"${op}","ref":${ref}${members}}`, extras, run, ref, mark });
+    this.#hasNewEventWait ||= !recorded && op === "signal" && name.startsWith(SIGNAL_PREFIX);
     if (!run) return ref;
     run.isCleanUp = isCleanUp;
     run.ref = ref;

@@ -127,11 +127,13 @@ export class Model {
   readonly #taken = new Map<number, Signal[]>();
   readonly #unanswered = new Map<number, Signal>(); // Requests, by the ref of the wait that has taken them.
   readonly #children = new Map<number, { model: Model; attached: boolean }>();
-  readonly #held: (() => unknown)[] = []; // Attempts that wait until the function has answered its cancellation.
+  readonly #held: (() => unknown)[] = []; // Attempts that wait for the answer to a cancellation or an event.
+  readonly #heldStarts: Command[] = []; // Attached children that wait for the answer to an event.
   #seq = 0;
   #answered = 0;
   #nextRef = 1;
   #messageSeq = 0; // The position of the last outcome that was a message.
+  #eventSeq = 0; // The same for an event.
   #askedAt = 0;
   #cancelSeq = 0;
   readonly #endsAt = new Map<number, number>(); // The virtual time at which each current attempt ends.
@@ -221,6 +223,11 @@ export class Model {
     return waits.map(([ref]) => ref).filter((ref) => audience?.includes(ref) ?? true);
   }
 
+  get #isEventDue(): boolean {
+    const isEvent = (one: Message): one is Signal => typeof one === "object" && one.emittedAt !== undefined;
+    return this.#messages.some((one) => isEvent(one) && this.#waitsFor(one).length > 0);
+  }
+
   /** Puts signals at the front of the queue, except the events that the instance has had otherwise. */
   #giveBack(signals: Signal[]): void {
     for (const signal of signals.toReversed()) {
@@ -304,6 +311,7 @@ export class Model {
           ...messageOf("value", message.value),
           request: message.respond && ref,
         });
+        if (message.emittedAt !== undefined) this.#eventSeq = this.#seq;
       };
     }
     return undefined;
@@ -341,7 +349,7 @@ export class Model {
     if (delayedCancel(outcomes)) ({ outcomes } = await placeCancel(execution, this.#journal()));
     // A cancellation that has arrived keeps new runs from starting, as in a cluster, where it comes with these outcomes.
     execution.onRun = (run) => {
-      if (this.#cancel === "asked" || !execution.mayStart(run)) return run.keepVariables();
+      if (this.#cancel === "asked" || this.#isEventDue || !execution.mayStart(run)) return run.keepVariables();
       this.#begun.set(run.ref, this.#attempt(run.name, run.ref, 1, this.#workOf(run.name, run)!, true));
     };
     execution.identity = "";
@@ -357,6 +365,7 @@ export class Model {
       if (recorded) this.#operations.set(recorded.ref, recorded);
       this.#carryOut(decode(textOf(command)) as Command, command.run);
     }
+    if (!this.#isEventDue) this.#releaseStarts();
     for (const attempt of this.#held.splice(0)) this.world.later(0, attempt);
     this.#recordMessage();
   }
@@ -451,8 +460,16 @@ export class Model {
     else if (op === "run" || op === "call") this.#startStep(command, run);
     else if (op === "sleep") this.#setTimer(command.ms ?? command.until_ms - this.world.now, () => this.#resolve(ref));
     else if (op === "signal") this.#wait(command);
-    else if (op === "start") this.#startChild(command);
-    else if (op !== "changed") this.#reachOther(command);
+    else if (op === "start" && !command.detached && this.#isEventDue) this.#heldStarts.push(command);
+    else if (op !== "changed") {
+      this.#releaseStarts();
+      if (op === "start") this.#startChild(command);
+      else this.#reachOther(command);
+    }
+  }
+
+  #releaseStarts(): void {
+    for (const command of this.#heldStarts.splice(0)) if (this.#open.has(command.ref)) this.#startChild(command);
   }
 
   #reply(command: Command): void {
@@ -532,7 +549,8 @@ export class Model {
       this.#begun.delete(ref);
       if (begun) this.#connect(begun.call); // As in a cluster, its chunks follow those of the function.
       if (!begun && !this.#open.has(ref)) return;
-      if (!begun && (this.#cancel === "asked" || this.#cancelSeq > this.#answered))
+      const isUnanswered = Math.max(this.#cancelSeq, this.#eventSeq) > this.#answered;
+      if (!begun && (this.#cancel === "asked" || this.#isEventDue || isUnanswered))
         return void this.#held.push(() => attempt(number));
       const stoppedAt = this.#cancel === "recorded" || command.cleanup ? this.#stoppedAt : 0;
       if (stoppedAt > this.world.now) return this.world.later(stoppedAt - this.world.now, () => attempt(number));

@@ -252,28 +252,10 @@ struct code_affinity code_affinity_of(const struct call *call)
 	                              call == state->activation ? (uint32_t)state->is.failures : call->lost};
 }
 
-bool code_call_is_cleanup(const struct call *call)
-{
-	const struct code_state *state = call->owner->code;
-	return (call->cleanup || state->is.cancel == CANCEL_RAISED) && call != state->activation &&
-	       call->process->duty != DUTY_STARTED;
-}
-
-bool code_cancel_is_unanswered(const struct running *running)
-{
-	const struct code_numbers *numbers = &running->code->is;
-	return numbers->cancel == CANCEL_PENDING || numbers->cancel_seq > numbers->answered;
-}
-
-bool code_call_awaits_answer(const struct call *call)
-{
-	const struct code_state *state = call->owner->code;
-	return state != NULL && state->is.cancel == CANCEL_RAISED && code_cancel_is_unanswered(call->owner) &&
-	       code_call_is_cleanup(call);
-}
-
 struct text *code_call_input(const struct call *call)
 {
+	if (ref_is_activation(call->ref))
+		return hold_activation_input(call);
 	if (call->process->duty != DUTY_RUN && call->process->duty != DUTY_STARTED)
 		return text_hold(call->args);
 	struct buffer text = BUFFER_EMPTY;
@@ -656,6 +638,8 @@ int code_apply_answer(struct machine *machine, struct code_state *state, const s
 	state->is.answered = advanced;
 	if (state->is.cancel == CANCEL_RAISED && answered < state->is.cancel_seq)
 		effect_add(machine, EFFECT_PAUSE_CHANGED, running->id); /* see code_call_awaits_answer */
+	if (!answer->more && ((code = hold_note_answer(machine, state, error)) != 0 || running->finished))
+		return code;
 	if (!answer->more)
 		code = messages_deliver(machine, state, seen);
 	if (code == 0)

@@ -13,6 +13,7 @@
  *   code_operations.c   runs, calls, sleeps and signal waits
  *   code_messages.c     the order of signals, timers and the cancellation
  *   code_events.c       waits for events
+ *   code_holds.c        steps that wait until the function has handled an event or its cancellation
  *   code_batches.c      waits that take several signals
  *   code_waits.c        signals of the wrong type, and those that a wait gives back
  *   code_children.c     operations on other instances
@@ -37,6 +38,13 @@
 #define NO_SUCH_KEY "there is no workflow with the key \"%.*s\""
 
 enum cancel_state { CANCEL_NONE, CANCEL_PENDING, CANCEL_RAISED };
+
+/* No step begins unless this is HOLD_NONE. */
+enum event_hold {
+	HOLD_NONE,
+	HOLD_EVENT_DUE,  /* An event is on its way to an open wait. */
+	HOLD_EVENT_NEXT, /* The only such event is the function's next outcome, so its activation may begin runs. */
+};
 
 /* The numbers in a checkpoint, in this order. Append new ones. */
 struct code_numbers {
@@ -68,6 +76,7 @@ struct code_numbers {
 	uint64_t dropped;       /* Counts the signals that it has dropped. Version 11 wrote at most 1. */
 	uint64_t accepted_seq;  /* A forced retry has accepted other arguments for the operations up to here. */
 	uint64_t is_beside;     /* A retry has revived it although a successor has its key. */
+	uint64_t event_hold;    /* This is an enum event_hold. */
 };
 
 struct code_state {
@@ -169,6 +178,18 @@ int operation_record_cancelled(struct machine *machine, struct call *call);
 /* The journal loses the outcome, which the function must not have seen. */
 int wait_give_back(struct machine *machine, struct running *running, const struct catalog_call *row);
 int wait_unread(struct machine *machine, struct running *running, const struct code_command *command);
+
+/* code_holds.c */
+void hold_set(struct machine *machine, struct code_state *state, enum event_hold hold);
+/* An event has been recorded for a function that had answered all outcomes. */
+void hold_note_next(struct machine *machine, struct code_state *state);
+/* The function has answered an activation in whole. Ends the hold unless another event is due. */
+int hold_note_answer(struct machine *machine, struct code_state *state, struct error *error);
+/* Returns true if the command starts a child that has to wait. Its call stays open then. */
+bool hold_start(struct call *call, const struct code_command *command);
+int hold_release_starts(struct machine *machine, struct code_state *state, struct error *error);
+/* Returns the input of an activation that is being sent. The caller releases it. */
+struct text *hold_activation_input(const struct call *activation);
 
 /* code_batches.c */
 /* Sets `queued_seq` to the signal that fills the batch, or to 0. */

@@ -113,9 +113,15 @@ static int give_signal(struct machine *machine, struct call *wait, struct slice 
 static int give_event(struct machine *machine, struct call *wait)
 {
 	struct text *value;
+	struct code_state *state = wait->owner->code;
+	bool is_next = state->is.latest == state->is.answered;
 	int code = event_wait_take(machine, wait, &value);
-	if (value != NULL)
-		return give_signal(machine, wait, wait->name, machine->history_seq, value);
+	if (value != NULL) {
+		code = give_signal(machine, wait, wait->name, machine->history_seq, value);
+		if (is_next)
+			hold_note_next(machine, state);
+		return code;
+	}
 	wait->event = wait->queued_seq = wait->attempt = 0;
 	if (code == 0 && wait->due_ms != 0)
 		code = catalog_timer_delete(machine->catalog, wait->due_ms, wait->owner->id, wait->ref);
@@ -276,6 +282,8 @@ int message_look_up(struct machine *machine, struct call *wait)
 		return code;
 	if (!is_ordered(machine))
 		return give_queued_signal(machine, wait);
+	if (wait_reads_log(machine, wait))
+		hold_set(machine, wait->owner->code, HOLD_EVENT_DUE);
 	wait->owner->code->may_hold_messages = true;
 	wait->started_ms = machine->now;
 	call_dirty(machine, wait);

@@ -296,7 +296,12 @@ int operation_begin(struct machine *machine, struct call *call, const struct cod
 		if (call->args == NULL && command->value.size <= machine->settings.value_max &&
 		    command->args.size <= machine->settings.value_max)
 			call->args = text_create(command->json);
-		return child_operation_begin(machine, call, command, error);
+		if (hold_start(call, command))
+			return 0;
+		/* This operation may concern a child whose start is held, and so must not overtake it. */
+		if (call->owner->code->is.event_hold == HOLD_EVENT_DUE)
+			code = hold_release_starts(machine, call->owner->code, error);
+		return code != 0 ? code : child_operation_begin(machine, call, command, error);
 	}
 }
 

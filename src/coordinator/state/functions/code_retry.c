@@ -246,6 +246,8 @@ static int reopen(struct machine *machine, struct running *running, struct arena
 		call->lost = row->lost;
 		call->earlier = row->attempts - row->lost;
 	}
+	if (hold_start(call, &command))
+		return 0;
 	int code = command.op == CODE_START ? child_resume(machine, call, &command, &resumed, error) : 0;
 	if (command.op == CODE_ASK)
 		code = code_catalog_error(machine, ask_resume(machine, call, &command, row->attempt, &resumed), error);
@@ -385,6 +387,8 @@ int code_resume(struct machine *machine, struct running *running, struct error *
 	state->is.type_size = state->is.summary_size = 0;
 	if (running->build != NULL) /* Its own build may fail again before it receives the queued signals. */
 		state->is.forced_seq = machine->history_seq;
+	if (state->is.event_hold == HOLD_EVENT_NEXT) /* The children that it opens again have to wait as well. */
+		hold_set(machine, state, HOLD_EVENT_DUE);
 	code_dirty(machine, state);
 	code = note_successor(machine, state);
 	if (code == 0)

@@ -80,10 +80,23 @@ static int find_receivers(struct emission *event)
 	return count < 0 ? count : 0;
 }
 
+static bool expects_payload_in_event(const struct definition *workflow)
+{
+	for (uint32_t i = 0; i < workflow->param_count; i++) {
+		const struct param *param = &workflow->params[i];
+		if (slice_is(param->name, "event") &&
+		    (param->type->kind == TYPE_RECORD || param->type->kind == TYPE_LIST))
+			return true;
+	}
+	return false;
+}
+
 /* The instance has begun, so that it can be retried like any other. It takes no turn in the workflow's queue. */
 static int start_failed(struct machine *machine, const struct instance_origin *origin, struct error *why)
 {
 	struct running *running;
+	if (machine->version >= FEATURE_EVENT_LOG && expects_payload_in_event(origin->workflow))
+		error_prefix(why, "`event` is the event's name, and its payload is in `value`");
 	error_prefix(why, "type: the event does not fit %.*s", SLICE_ARGS(name_short(origin->workflow->name)));
 	int code = instance_insert(machine, origin, &running);
 	if (code == 0)
