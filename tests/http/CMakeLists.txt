@@ -54,6 +54,6 @@ add_test(NAME http/generated_resume_40
   COMMAND ${own_network} ${CMAKE_COMMAND} -E env CLUSTERD=$<TARGET_FILE:clusterd> CLUSTERCTL=$<TARGET_FILE:clusterctl>
           SEEDS=${first_seed}-${last_seed} python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/test_generated_resume.py)
 set_tests_properties(http/generated_resume_40 PROPERTIES TIMEOUT 1200)
-set_tests_properties(http/generated_files http/stored_files PROPERTIES TIMEOUT 400)
+set_tests_properties(http/boundaries http/generated_files http/stored_files PROPERTIES TIMEOUT 400)
 add_test(NAME http/undecided_requests
   COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/undecided_requests.sh ${CMAKE_COMMAND} ${PROJECT_SOURCE_DIR})

@@ -37,4 +37,33 @@ mv "$work/away" "$work/fonts"
 
 said=$(move b) || fail "the move fails: $said"
 has "the move names it" "$said" "$work/uploads, whose files stay on a"
+
+# A path, a move and a restore are in the chosen namespace.
+
+staging() { of a --namespace staging "$@" 2>&1; }
+is_staged() { [ "$(staging exec copy -- cat data/rows)" = "$1" ]; }
+of a node eligibility strict --disable >/dev/null
+mkdir -m 777 "$work/staged"
+job_file copy "job copy { type = service  exec = [\"sh\", \"-c\", \"echo -n x >>data/rows; exec sleep 1000\"]  stop_grace = 0s
+  volumes = {data: \"data\"}  writable = [\"$work/staged\"]  update = {min_healthy: 0s} }"
+said=$(staging job run "$work/jobs/copy.flow") || fail "the job is refused: $said"
+until_true "the task of staging runs" is_staged x
+has "its path is not one of default" "$(of a --namespace default host-path forget "$work/staged" --node b 2>&1)" "--namespace staging"
+has "but one of staging" "$(staging host-path forget "$work/staged" --node b)" "a running task uses"
+of a node drain a --cancel >/dev/null 2>&1
+of a node eligibility a --enable >/dev/null || fail "cannot enable the node"
+if installed restic; then
+	echo secret | of a secret put pw >/dev/null
+	of a job stop site --wait >/dev/null
+	said=$(of a backup configure --repository "$work/repository" --password-secret pw --node a 2>&1) || fail "no backup: $said"
+	staging exec copy -- sh -c 'echo -n later >data/rows'
+	staging job stop copy --wait >/dev/null
+	said=$(staging backup restore --volume copy/data --replace) || fail "the restore fails: $said"
+	has "a restore advises commands in the namespace" "$said" "clusterctl --namespace staging volume delete copy "
+	same "and brings the data back" "$(of a --namespace staging volume export copy data | tar -xO)" x
+fi
+staging job stop copy --wait >/dev/null
+staging host-path forget "$work/staged" --node b >/dev/null || fail "staging cannot forget its path"
+said=$(staging volume move copy data --node a) || fail "the move fails: $said"
+same "the volume of staging moves" "$(value_of a "SELECT node FROM volume WHERE job = 'staging~copy'")" a
 finish
