@@ -29,7 +29,7 @@
 	"(instr(' allocation apply compose job process project queue register secret task volume workflow '," \
 	" ' ' || substr(t.action, 1, instr(t.action || ' ', ' '))) AND t.action <> 'workflow purge')"
 
-#define OPEN_TABLES " meta setting node node_restart call_indexing partition quota "
+#define OPEN_TABLES " meta setting node node_restart call_indexing partition "
 
 /* A scope or a link hides the rows of other instances in these tables and views, and limits no others. The copy of a view
  * in a namespace reads other tables, so step_result is listed for reused_call. */
@@ -38,6 +38,8 @@
 
 #define NAMESPACE_TABLES(X) \
 	X("namespace", "t.name || '~' = calling_prefix() OR NOT calling_confined()", "", "", false) \
+	X("quota", "t.owner NOT GLOB 'namespace:*' OR t.owner || '~' = 'namespace:' || calling_prefix()" \
+	  " OR NOT calling_confined()", "", "", false) \
 	X("unit", "t.id IN (SELECT unit FROM main.process AS o WHERE {name o.name})", "", "", false) \
 	X("file", OF_OWN_UNIT, "", "", false) X("private_file", OF_OWN_UNIT, "", "", false) \
 	X("definition_reference", "{name t.name}", "name target", "", false) \

@@ -568,6 +568,7 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	/* 14. Nothing new that servers compare is written until the cluster uses state machine version 13. */
 	SCHEMA_14_CALL_VALUES
 	SCHEMA_14_EVENT_LOG
+	"ALTER TABLE quota ADD COLUMN max_priority INTEGER;"
 	"CREATE INDEX pi_instance_waiting ON pi_instance (process, phase) WHERE " SQL_INSTANCE_WAITS ";"
 };
 

@@ -104,7 +104,7 @@
 	HASHED("remembered_key", "id", "Keys of instances that retention_count has deleted") \
 	HASHED("namespace", "name", "Namespaces other than default") \
 	HASHED("partition", "name", "Sets of nodes with defaults and ceilings for people") \
-	HASHED("quota", "owner", "Limits on what one person runs at a time") \
+	HASHED("quota", "owner", "Limits on what one person or namespace runs at a time") \
 	HASHED("account", "unix_user", "The uids to which personal tokens are bound") \
 	HASHED("step_policy", "job", "Internal: the partitions and defaults of the unfinished steps of people") \
 	HASHED("event_listener", "instance, name, key", "Names and keys of events for which instances have waited") \
@@ -195,7 +195,7 @@
 	X("task_request", "name version attempt cpu memory resources task_workers", NOBODY) \
 	X("personal_settings", "name version settings confined timeout_ms jobs", NOBODY) \
 	X("partition", "name tag is_default default_time_ms max_time_ms memory_per_cpu max_memory", NOBODY) \
-	X("quota", "owner cpu memory gpus", NOBODY) \
+	X("quota", "owner cpu memory gpus max_priority", NOBODY) \
 	X("expired_job", "name id completed", NOBODY) \
 	X("rollout", "job kind state version previous_version started_ms finished_ms promoted restart " \
 	  "first_allocation revision was_unhealthy", NOBODY) \

@@ -34,6 +34,17 @@ int partition_check_tag(struct slice tag, struct error *error)
 	                 PARTITION_TAG_MAX);
 }
 
+struct slice owner_of_namespace(struct slice namespace, char ret_owner[OWNER_SIZE])
+{
+	snprintf(ret_owner, OWNER_SIZE, OWNER_NAMESPACE "%.*s", SLICE_ARGS(namespace));
+	return slice_of(ret_owner);
+}
+
+bool owner_is_namespace(struct slice owner)
+{
+	return name_without_prefix(SLICE(OWNER_NAMESPACE), owner).size != owner.size;
+}
+
 const char *quota_text(enum quota_resource resource, int64_t amount, char text[QUOTA_TEXT_SIZE])
 {
 	if (resource == QUOTA_CPU)

@@ -1,12 +1,14 @@
 /* The administrator's rules for people. They apply to personal jobs, and to the steps in a person's namespace.
  *
  * A partition is a set of nodes with defaults and ceilings for each task. It is applied once, when a job is created or
- * changed (state/jobs/policy.h). A quota limits what one owner runs at a time, and the scheduler enforces it. */
+ * changed (state/jobs/policy.h). A quota limits what one owner runs at a time, and the scheduler enforces it. An
+ * owner is a person, or a namespace other than `default`. */
 #ifndef CLUSTERD_RECORDS_POLICY_H
 #define CLUSTERD_RECORDS_POLICY_H
 
 #include "base/buffer.h"
 #include "base/error.h"
+#include "records/namespace.h"
 
 #include <stdint.h>
 
@@ -16,6 +18,10 @@
 #define QUOTAS_MAX 10000
 #define ALL_NODES "*" /* This is the tag of a partition that has every node except the only-selected ones. */
 #define EVERYONE "*"  /* This owner's quota gives each limit that a person's own quota does not. */
+/* The name of an owner is this and the name of a namespace, or else that of a Unix user, which has no colon. */
+#define OWNER_NAMESPACE "namespace:"
+/* Against other owners, the priority of a namespace's job counts as at most this, unless its quota allows more. */
+#define NAMESPACE_PRIORITY 50
 
 #define POLICY_NONE (-1) /* The value is not set. */
 #define POLICY_KEEP (-2) /* A change leaves the value as it is. */
@@ -34,9 +40,14 @@ enum quota_resource { QUOTA_CPU, QUOTA_MEMORY, QUOTA_GPUS, QUOTA_RESOURCES };
 /* These are limits, each of which may be POLICY_NONE, or amounts that are used. CPUs are counted in thousandths. */
 struct quota {
 	int64_t of[QUOTA_RESOURCES];
+	int64_t max_priority; /* Among the limits of a namespace, this replaces NAMESPACE_PRIORITY if it is higher. */
 };
 
-#define NO_QUOTA ((struct quota){{POLICY_NONE, POLICY_NONE, POLICY_NONE}})
+#define NO_QUOTA ((struct quota){{POLICY_NONE, POLICY_NONE, POLICY_NONE}, POLICY_NONE})
+
+#define OWNER_SIZE (sizeof OWNER_NAMESPACE + NAMESPACE_MAX)
+struct slice owner_of_namespace(struct slice namespace, char ret_owner[OWNER_SIZE]);
+bool owner_is_namespace(struct slice owner);
 
 /* Both return ERR_INVALID with an explanation. */
 int partition_check_name(struct slice name, struct error *error);

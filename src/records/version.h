@@ -232,6 +232,8 @@ enum {
 	FEATURE_MARKS = 13,        /* An operation stores a mark, by which a replay compares its arguments. */
 	FEATURE_ROUNDS = 13,       /* A retry, a fork and a failure handler continue the round that has failed. */
 	FEATURE_FAILED_TYPES = 13, /* A failure handler gets the types of the failed instance's arguments. */
+	FEATURE_TEAM_QUOTAS = 13,  /* A namespace can have a quota. */
+	FEATURE_KEPT_HOSTS = 13,   /* A stopped project keeps the hosts of its routes from other namespaces. */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

@@ -103,7 +103,7 @@ static bool outranks(const struct job *one, const struct job *other)
 {
 	if (one->priority != other->priority)
 		return one->priority > other->priority;
-	return are_steps(one, other) && instance_priority(one) > instance_priority(other);
+	return one->owner == other->owner && are_steps(one, other) && instance_priority(one) > instance_priority(other);
 }
 
 static bool take_same_resource(const struct amounts *one, const struct amounts *other)
@@ -143,7 +143,8 @@ static bool is_restrained(const struct scheduler *scheduler, const struct job *j
 		if (holder == NULL || holder == job || holder->hold.lapsed || outranks(job, holder))
 			continue;
 		const struct request needed = job_demand_on(scheduler, holder, slot, node->holders[kind].tasks);
-		bool restrains_jobs = scheduler->holds.restrain_jobs || job_lasts(holder) || holder->person != NULL || job->person != NULL;
+		bool restrains_jobs = scheduler->holds.restrain_jobs || job_lasts(holder) || holder->owner != job->owner ||
+		                      job->owner->kind == OF_PERSON;
 		if ((job->settings->step_of != NULL || (restrains_jobs && job->role.yields)) &&
 		    claims_from(&room, &needed, job_request(job)))
 			return true;
@@ -182,46 +183,49 @@ static double share_of(const struct scheduler *scheduler, const struct taken *ta
 	return cpu > memory ? cpu : memory;
 }
 
-static double share_of_steps(const struct scheduler *scheduler)
+static double share_of_steps(const struct scheduler *scheduler, const struct owner *owner)
 {
 	struct taken all = {0};
 	for (uint32_t i = 0; i < scheduler->allocation_count; i++) {
-		if (scheduler->allocations[i].job != NO_SLOT && scheduler->allocations[i].of_step)
+		if (scheduler->allocations[i].job != NO_SLOT && scheduler->allocations[i].of_step &&
+		    scheduler->jobs[scheduler->allocations[i].job]->owner == owner)
 			take(&all, &scheduler->allocations[i]);
 	}
 	return share_of(scheduler, &all);
 }
 
-static const struct job *first_of(const struct scheduler *scheduler, bool steps)
+static const struct job *first_of(const struct owner *owner, bool steps)
 {
-	const struct shape *shape = heap_top(&scheduler->queues[steps]);
+	const struct shape *shape = heap_top(&owner->queues[steps]);
 	return shape != NULL ? heap_top(&shape->jobs) : NULL;
 }
 
 /* Whether the first step has resources and the first plain job runs, so that all such steps count as one job. */
-static bool steps_count_together(const struct scheduler *scheduler)
+static bool steps_count_together(const struct owner *owner)
 {
-	const struct job *step = first_of(scheduler, true), *plain = first_of(scheduler, false);
-	return step != NULL && plain != NULL && step->settings->step_of != NULL && plain->live > 0;
+	const struct job *step = first_of(owner, true), *plain = first_of(owner, false);
+	return step != NULL && plain != NULL && step->settings->step_of != NULL && plain->live > 0 && owner->kind != OF_PERSON;
+}
+
+/* Against another owner, a job counts with all that its owner's work of its kind has taken. A person's jobs are all equal. */
+static struct taken taken_for(const struct scheduler *scheduler, const struct taken *taken, const struct job *job,
+                              const struct job *other)
+{
+	struct taken all = {0};
+	for (uint32_t i = 0; job->owner != other->owner && i < scheduler->allocation_count; i++) {
+		const struct allocation *allocation = &scheduler->allocations[i];
+		if (allocation->job != NO_SLOT && scheduler->jobs[allocation->job]->owner == job->owner &&
+		    allocation->lasts == job_lasts(job))
+			take(&all, allocation);
+	}
+	return job->owner != other->owner || job->owner->kind == OF_PERSON ? all : taken[job->slot];
 }
 
 /* The first one is to be served before the other one. */
-/* A personal job counts with all that its owner's jobs have taken. */
-static struct taken taken_for(const struct scheduler *scheduler, const struct taken *taken, const struct job *job)
-{
-	struct taken all = {0};
-	for (uint32_t i = 0; job->person != NULL && i < scheduler->allocation_count; i++) {
-		const struct allocation *allocation = &scheduler->allocations[i];
-		if (allocation->job != NO_SLOT && scheduler->jobs[allocation->job]->person == job->person)
-			take(&all, allocation);
-	}
-	return job->person != NULL ? all : taken[job->slot];
-}
-
 static bool comes_before(const struct scheduler *scheduler, const struct taken *taken, const struct job *one, const struct job *other)
 {
 	const double least = 1e-9; /* by which shares differ */
-	const struct taken own = taken_for(scheduler, taken, one), others = taken_for(scheduler, taken, other);
+	const struct taken own = taken_for(scheduler, taken, one, other), others = taken_for(scheduler, taken, other, one);
 	double share = share_of(scheduler, &own);
 	double than = share_of(scheduler, &others);
 	bool passes = (one->settings->type == JOB_BATCH || one->settings->type == JOB_PERIODIC) && one->role.needed_at == 0;
@@ -232,12 +236,13 @@ static bool comes_before(const struct scheduler *scheduler, const struct taken *
 		return other_passes;
 	if ((one->replacement == NULL) != (other->replacement == NULL))
 		return one->replacement == NULL;
-	if ((passes && other->hold.has_node) || are_steps(one, other))
+	bool is_same = one->owner == other->owner;
+	if ((passes && other->hold.has_node) || (is_same && are_steps(one, other)))
 		return outranks(one, other);
-	if (passes && one->role.instance != 0 && steps_count_together(scheduler))
-		return share_of_steps(scheduler) < than - least;
-	if (passes && other->role.instance != 0 && steps_count_together(scheduler))
-		return share < share_of_steps(scheduler) - least;
+	if (is_same && passes && one->role.instance != 0 && steps_count_together(one->owner))
+		return share_of_steps(scheduler, one->owner) < than - least;
+	if (is_same && passes && other->role.instance != 0 && steps_count_together(one->owner))
+		return share < share_of_steps(scheduler, one->owner) - least;
 	if (share < than - least || share > than + least)
 		return share < than;
 	return own.count < others.count;

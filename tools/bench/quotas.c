@@ -40,7 +40,7 @@ static void add_nodes(struct scheduler *scheduler)
 static double run(int64_t cpus)
 {
 	static uint64_t job_of[JOBS + 1];
-	struct quota quota = {{cpus * 1000, POLICY_NONE, POLICY_NONE}};
+	struct quota quota = {.of = {cpus * 1000, POLICY_NONE, POLICY_NONE}};
 	struct scheduler *scheduler = scheduler_create(1);
 	struct scheduler_placement found;
 	uint64_t placed = 0;

@@ -37,7 +37,7 @@ const PARTITION_COLUMNS = [
 
 /** @type {Column[]} */
 const QUOTA_COLUMNS = [
-  ["Person", ({ owner }) => (owner === ANY ? ui.muted("everyone else") : ui.clip(owner))],
+  ["Owner", ({ owner }) => (owner === ANY ? ui.muted("everyone else") : ui.clip(owner))],
   limit("CPUs", "cpu", count),
   limit("Memory", "memory", bytes),
   limit("GPUs", "gpus", count),

@@ -17,28 +17,11 @@ static void deadline_moved(void *item, size_t index)
 	((struct work *)item)->heap_index = index;
 }
 
-static bool queue_before(const void *left_item, const void *right_item)
-{
-	const struct waiting *left = left_item;
-	const struct waiting *right = right_item;
-	/* Runs that have begun occupy their slots already, so no other call may be given those. */
-	if ((left->process->duty == DUTY_STARTED) != (right->process->duty == DUTY_STARTED))
-		return left->process->duty == DUTY_STARTED;
-	return left->priority != right->priority ? left->priority > right->priority : left->turn < right->turn;
-}
-
-static void queue_moved(void *item, size_t index)
-{
-	((struct waiting *)item)->heap_index = index;
-}
-
 struct dispatch *dispatch_create(void)
 {
 	struct dispatch *dispatch = mem_zero(sizeof *dispatch);
 	dispatch->deadlines = (struct heap){.before = deadline_before, .moved = deadline_moved};
-	dispatch->runnable = (struct heap){.before = queue_before, .moved = queue_moved};
 	dispatch->paced_until = MSEC_NEVER;
-	dispatch->lowest_priority = INT64_MIN;
 	limits_init(dispatch);
 	TAILQ_INIT(&dispatch->blocked);
 	TAILQ_INIT(&dispatch->places);
@@ -83,13 +66,13 @@ void dispatch_queue_enter(struct dispatch *dispatch, struct waiting *queue, enum
 {
 	const struct lane *first = heap_top(&queue->lanes);
 	if (queue->state == QUEUE_RUNNABLE)
-		heap_remove(&dispatch->runnable, queue->heap_index);
+		runnable_remove(queue);
 	else if (queue->state == QUEUE_BLOCKED)
 		TAILQ_REMOVE(&dispatch->blocked, queue, link);
 	queue->state = first != NULL ? state : QUEUE_EMPTY;
 	if (queue->state == QUEUE_RUNNABLE) {
 		queue->priority = first->priority;
-		heap_insert(&dispatch->runnable, queue);
+		runnable_add(dispatch, queue);
 	} else if (queue->state == QUEUE_BLOCKED) {
 		TAILQ_INSERT_TAIL(&dispatch->blocked, queue, link);
 	}
@@ -125,6 +108,7 @@ struct waiting *dispatch_queue_of(struct dispatch *dispatch, const struct defini
 	queue = mem_zero(sizeof *queue);
 	queue->process = process;
 	queue->group = group;
+	queue->namespace = namespace_queues_of(dispatch, name_prefix(process->name));
 	limits_attach(dispatch, queue);
 	HASH_ADD_KEYPTR(hh, dispatch->queues, queue, 2 * sizeof(void *), queue);
 	struct place *place;
@@ -229,6 +213,7 @@ static void work_enter(struct dispatch *dispatch, struct work *work, struct plac
 	if (place->site != NULL)
 		place->site->running++;
 	dispatch->running_count++;
+	work->queue->namespace->slots += place->kind == PLACE_EXEC;
 	share_take(dispatch, work);
 }
 
@@ -266,6 +251,7 @@ static void work_leave(struct dispatch *dispatch, struct work *work)
 		if (place->site != NULL)
 			place->site->running--;
 		dispatch->running_count--;
+		work->queue->namespace->slots -= place->kind == PLACE_EXEC;
 		share_release(dispatch, &work->share);
 		place_wake(dispatch, place);
 		return;
@@ -442,10 +428,8 @@ static struct work *work_next(struct dispatch *dispatch, msec now, struct place 
 	struct work *work = suspects_next(dispatch, now, ret_place);
 	struct waiting *queue;
 	size_t passed = 0; /* This counts the lanes of the queue that pacing has held back. */
-	while (work == NULL && (queue = heap_top(&dispatch->runnable)) != NULL) {
+	while (work == NULL && (queue = runnable_first(dispatch)) != NULL) {
 		struct lane *lane = heap_top(&queue->lanes);
-		if (queue->priority < dispatch->lowest_priority && queue->process->duty != DUTY_STARTED)
-			break;
 		if (!lane_admits(dispatch, lane, now))
 			continue;
 		work = lane_next(dispatch, lane, now, ret_place);
@@ -471,10 +455,9 @@ bool dispatch_next(struct dispatch *dispatch, msec now, struct assignment *ret_a
 	struct work *work = work_next(dispatch, now, &place);
 	if (work == NULL)
 		return false;
-	/* To the end of the line: definitions take turns. */
 	struct waiting *queue = work->queue;
 	dispatch_queue_enter(dispatch, queue, QUEUE_EMPTY);
-	queue->turn = ++dispatch->turns;
+	runnable_note_turn(dispatch, queue);
 	work_enter(dispatch, work, place);
 	share_note_start(&work->share, now);
 	lane_remove(dispatch, work, true);
@@ -641,6 +624,7 @@ void dispatch_clear(struct dispatch *dispatch)
 		mem_free(queue->places);
 		mem_free(queue);
 	}
+	namespace_queues_clear(dispatch);
 	limits_clear(dispatch);
 }
 
@@ -678,6 +662,5 @@ void dispatch_destroy(struct dispatch *dispatch)
 	while (!TAILQ_EMPTY(&dispatch->places))
 		dispatch_place_remove(dispatch, TAILQ_FIRST(&dispatch->places), &call);
 	heap_finish(&dispatch->deadlines);
-	heap_finish(&dispatch->runnable);
 	mem_free(dispatch);
 }

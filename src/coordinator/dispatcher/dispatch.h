@@ -6,7 +6,8 @@
  * that runs the fewest calls, and to one that is not the `last`. Nodes where several have failed one after another come behind all others.
  * A call that has failed goes to another node than before, if one is free. It waits for the nodes of its best `enum site_rank`.
  *
- * Calls of a higher priority go first. Among equal priorities the definitions take turns, then the values of `limit_by`, and then
+ * Namespaces take turns (dispatch_namespaces.c). Within one, calls of a higher priority go first.
+ * Among equal priorities the definitions take turns, then the values of `limit_by`, and then
  * the instances (fair_queue.h). The settings `concurrency` and `rate` hold calls back (dispatch_limits.c). */
 #ifndef CLUSTERD_COORDINATOR_DISPATCH_H
 #define CLUSTERD_COORDINATOR_DISPATCH_H
@@ -235,7 +236,9 @@ void dispatch_each_waiting(const struct dispatch *dispatch, void (*each)(void *c
 /* For a caller that defers some of the ready calls. `run` is NULL unless the call is a run with limits. */
 void *dispatch_ticket(const struct dispatch *dispatch, uint64_t instance, uint32_t ref);
 void dispatch_drop_ticket(struct dispatch *dispatch, uint64_t instance, uint32_t ref); /* the call goes on waiting */
-void dispatch_set_lowest_priority(struct dispatch *dispatch, int64_t priority);        /* that may be dispatched */
+/* The first keeps the calls of a lower priority waiting in the namespace with this prefix, until the second is called. */
+void dispatch_hold_below(struct dispatch *dispatch, struct slice prefix, int64_t priority);
+void dispatch_release_priorities(struct dispatch *dispatch);
 /* When the limits of a waiting call allow a start. MSEC_NEVER: when an attempt has ended. */
 msec dispatch_limited_until(const struct dispatch *dispatch, msec now, struct call_id call);
 /* Deferred calls count in dispatch_backlogs and dispatch_each_unserved, with a waiting call that is like them. */

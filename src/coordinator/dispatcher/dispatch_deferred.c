@@ -22,11 +22,6 @@ void dispatch_drop_ticket(struct dispatch *dispatch, uint64_t instance, uint32_t
 		work_return_ticket(dispatch, work, false);
 }
 
-void dispatch_set_lowest_priority(struct dispatch *dispatch, int64_t priority)
-{
-	dispatch->lowest_priority = priority;
-}
-
 void dispatch_forget_deferred(struct dispatch *dispatch)
 {
 	for (struct waiting *queue = dispatch->queues; queue != NULL; queue = queue->hh.next)

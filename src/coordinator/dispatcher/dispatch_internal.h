@@ -6,6 +6,7 @@
 #include "coordinator/dispatcher/dispatch.h"
 #include "coordinator/dispatcher/fair_queue.h"
 #include "coordinator/dispatcher/throttle.h"
+#include "records/namespace.h"
 
 #include <uthash.h>
 
@@ -63,10 +64,23 @@ enum queue_state {
 	QUEUE_BLOCKED,  /* no place had free capacity */
 };
 
+/* The queues of one namespace. Namespaces take turns, so priorities count only within one. */
+struct namespace_queues {
+	char prefix[NAME_PREFIX_SIZE];
+	struct heap runnable;
+	int64_t lowest_priority; /* Calls below this wait; see dispatch_hold_below. */
+	uint32_t slots;          /* This many of its calls run in the nodes' slots for `exec`. */
+	/* These say when it last got such a slot, and when it last got another place, which no other namespace can use. */
+	uint64_t slot_turn, other_turn;
+	LIST_ENTRY(namespace_queues) link; /* It is in `runnable` of the dispatcher while its heap is not empty. */
+	UT_hash_handle hh;
+};
+
 /* The waiting calls of one definition, and the places that serve it. */
 struct waiting {
 	const struct definition *process; /* the key, together with `group` */
 	const void *group;
+	struct namespace_queues *namespace;
 	struct heap lanes;          /* those that are not throttled */
 	size_t count;               /* calls in all its lanes */
 	size_t deferred;            /* more that the caller holds back */
@@ -79,7 +93,7 @@ struct waiting {
 	bool avoids_free_place;    /* that is why it is blocked, so a new call may still start */
 	int32_t priority;          /* QUEUE_RUNNABLE: of its first call */
 	uint64_t turn;             /* among queues of equal priority, the lowest is served first */
-	size_t heap_index;         /* in `runnable` */
+	size_t heap_index;         /* in `runnable` of its namespace */
 	TAILQ_ENTRY(waiting) link; /* in `blocked` */
 	UT_hash_handle hh;
 };
@@ -110,15 +124,16 @@ struct dispatch {
 	struct waiting *queues;
 	struct limits *limits; /* by process name */
 	struct dispatch_source source;
-	struct heap runnable;
+	struct namespace_queues *namespaces; /* by prefix */
+	LIST_HEAD(, namespace_queues) runnable;
 	struct heap throttled; /* lanes, by `throttled_until` */
 	TAILQ_HEAD(, waiting) blocked;
 	TAILQ_HEAD(, place) places;
 	TAILQ_HEAD(, work) suspects;
 	struct heap deadlines;
 	uint64_t turns;
-	msec paced_until; /* when instances that dispatch_pacing.c holds back may begin, or MSEC_NEVER */
-	int64_t lowest_priority;
+	msec paced_until;      /* when instances that dispatch_pacing.c holds back may begin, or MSEC_NEVER */
+	bool holds_priorities; /* A namespace may have a `lowest_priority`. */
 	bool recovering;
 	dispatch_secrets_check *secrets_check;
 	void *secrets_context;
@@ -133,6 +148,14 @@ static inline uint32_t place_demand(const struct place *place)
 
 /* dispatch_deferred.c */
 void work_return_ticket(const struct dispatch *dispatch, struct work *work, bool served);
+
+/* dispatch_namespaces.c */
+struct namespace_queues *namespace_queues_of(struct dispatch *dispatch, struct slice prefix);
+void namespace_queues_clear(struct dispatch *dispatch); /* No queue is left. */
+void runnable_add(struct dispatch *dispatch, struct waiting *queue);
+void runnable_remove(struct waiting *queue);
+struct waiting *runnable_first(const struct dispatch *dispatch); /* It returns NULL if no queue may be served. */
+void runnable_note_turn(struct dispatch *dispatch, struct waiting *queue);
 
 /* dispatch.c */
 struct work *work_find(const struct dispatch *dispatch, uint64_t instance, uint32_t ref);

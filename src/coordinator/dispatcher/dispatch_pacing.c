@@ -100,8 +100,9 @@ bool pacing_queues_runs(const struct dispatch *dispatch, const struct work *work
 		if (needs_slot_first(queue, work, now))
 			return true;
 	}
-	for (size_t i = 0; i < dispatch->runnable.size; i++) {
-		if (needs_slot_first(dispatch->runnable.items[i], work, now))
+	const struct heap *runnable = &work->queue->namespace->runnable; /* A worker serves only one namespace. */
+	for (size_t i = 0; i < runnable->size; i++) {
+		if (needs_slot_first(runnable->items[i], work, now))
 			return true;
 	}
 	return higher_activations_fill_slots(work);

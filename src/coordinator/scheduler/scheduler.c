@@ -12,7 +12,7 @@ struct scheduler *scheduler_create(uint64_t seed)
 	LIST_INIT(&scheduler->systems);
 	TAILQ_INIT(&scheduler->evictions);
 	scheduler->holds.review_at = MSEC_NEVER;
-	queue_init(scheduler);
+	owners_init(scheduler);
 	delays_init(scheduler);
 	return scheduler;
 }
@@ -77,7 +77,7 @@ void job_let_go(struct scheduler *scheduler, struct job *job)
 	mem_grow(scheduler->free_jobs, scheduler->free_job_capacity, scheduler->free_job_count + 1);
 	scheduler->free_jobs[scheduler->free_job_count++] = job->slot;
 	system_finish(job);
-	person_detach(scheduler, job);
+	owner_release(scheduler, job->owner);
 	mem_free(job);
 }
 
@@ -96,7 +96,8 @@ void job_take_settings(struct scheduler *scheduler, struct job *job, const struc
 	mem_free(job->pins);
 	job->pins = NULL;
 	job->settings = settings;
-	person_attach(scheduler, job, settings);
+	if (job->owner == NULL)
+		job->owner = owner_hold(scheduler, settings);
 	job->shape = shape;
 	job->priority = job->given_priority != 0 ? job->given_priority : settings->priority;
 	job->whole = settings->count;
@@ -136,17 +137,8 @@ void scheduler_job_priority(struct scheduler *scheduler, uint64_t id, uint32_t p
 	queue_leave(scheduler, job);
 	job->priority = job->given_priority = priority;
 	for (uint32_t slot = 0; slot < scheduler->allocation_count && job->live > 0; slot++) {
-		struct allocation *allocation = &scheduler->allocations[slot];
-		if (allocation->job != job->slot)
-			continue;
-		bool is_preemptible = allocation->id != 0 && !allocation->leaving;
-		if (is_preemptible)
-			level_leave(scheduler, slot);
-		allocation->priority = (uint8_t)priority;
-		if (is_preemptible) {
-			level_enter(scheduler, slot);
-			queue_node_preemptible(scheduler, allocation->node);
-		}
+		if (scheduler->allocations[slot].job == job->slot)
+			allocation_set_priority(scheduler, slot, priority);
 	}
 	if (job->settings == NULL)
 		return;
@@ -251,12 +243,13 @@ void scheduler_destroy(struct scheduler *scheduler)
 			continue;
 		job_close(scheduler, job);
 		system_finish(job);
-		person_detach(scheduler, job);
+		owner_release(scheduler, job->owner);
 		mem_free(job);
 	}
 	mem_free(scheduler->jobs);
 	mem_free(scheduler->free_jobs);
 	table_finish(&scheduler->job_slots);
+	owner_release(scheduler, scheduler->default_owner);
 	queue_finish(scheduler);
 	nodes_finish(scheduler);
 	allocations_finish(scheduler);
@@ -293,8 +286,6 @@ bool scheduler_next(struct scheduler *scheduler, msec now, struct scheduler_plac
 			return true;
 		}
 		hold_review(scheduler);
-		if (scheduler->people_changed)
-			queue_reorder_people(scheduler);
 		struct job *first = queue_first(scheduler), *job = hold_choose(scheduler, first);
 		if (job == NULL && reservations_expire(scheduler))
 			continue;
@@ -303,9 +294,10 @@ bool scheduler_next(struct scheduler *scheduler, msec now, struct scheduler_plac
 		if (job_is_over_quota(scheduler, job)) {
 			hold_forget(scheduler, job);
 			if (job == first)
-				queue_park(scheduler, job->shape, job->person);
+				queue_park(job->shape);
 		} else if (place_job(scheduler, job, &slot, &missing)) {
 			job->refused = 0;
+			job->owner->turn = ++scheduler->turns;
 			hold_note_placement(scheduler, slot != NO_SLOT ? slot : scheduler->outbox[scheduler->outbox_count - 1]);
 			queue_update(scheduler, job);
 			if (slot == NO_SLOT)

@@ -13,7 +13,10 @@
  * more; Sparrow, Nomad's limit), which is what makes 5,000 nodes cheap. A job for which few nodes are feasible finds them
  * nevertheless: a full look before it is said that nothing fits.
  *
- * Jobs wait in the order of their priority; among those of one priority services and system jobs come first, then the one with the
+ * People and namespaces are owners, which take turns by the share that they use (scheduler_people.c). Against other owners, the priority
+ * of a namespace's job counts only up to the `max_priority` of its quota, and unless that is raised the job preempts only within it.
+ *
+ * An owner's jobs wait in the order of priority; among those of one priority services and system jobs come first, then the one with the
  * smallest dominant share of the cluster (Ghodsi et al., Dominant Resource Fairness, §4), by tasks where nobody asks for resources. One
  * for which nothing fits does not hold up others, and is looked at again when something that matters to it has changed. The steps of
  * workflows have an order among themselves (scheduler_steps.c), and a job that is overtaken for long holds a node (scheduler_hold.c).
@@ -278,13 +281,13 @@ bool scheduler_can_stay(struct scheduler *scheduler, uint64_t allocation, const 
 size_t scheduler_destinations(struct scheduler *scheduler, uint64_t allocation, const struct job_settings *settings,
                               bool returns, uint64_t **ret_nodes);
 
-/* Keeps the tasks of each person within a quota. The scheduler asks for a person's quota when it first gets a job of that
- * person, and for all of them during this call, so repeat the call after a change. */
+/* Keeps the tasks of each owner within a quota. The scheduler asks for an owner's quota when it first gets a job of that
+ * owner, and for all of them during this call, so repeat the call after a change. */
 typedef struct quota scheduler_quota_finder(void *context, struct slice owner);
 void scheduler_set_quotas(struct scheduler *scheduler, scheduler_quota_finder *find, void *context);
 /* Whether the job's next task would exceed its owner's quota. */
 bool scheduler_is_over_quota(const struct scheduler *scheduler, uint64_t job);
-/* Gives what the person's allocations and placements have reserved. */
+/* Gives what the owner's allocations and placements have reserved. */
 struct quota scheduler_used_by(const struct scheduler *scheduler, struct slice owner);
 /* Appends the name of each person who has unfinished jobs, with a NUL after it. */
 void scheduler_list_people(const struct scheduler *scheduler, struct buffer *out);

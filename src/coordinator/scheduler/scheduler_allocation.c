@@ -65,12 +65,7 @@ static void count(struct scheduler *scheduler, uint32_t slot, int32_t sign)
 	job->cpu += sign * (int64_t)allocation->cpu;
 	job->memory += sign * allocation->memory;
 	job->live += (uint32_t)sign;
-	if (job->person != NULL)
-		person_count(scheduler, job->person, allocation, sign);
-	if (allocation->of_step) {
-		scheduler->steps.cpu += sign * (int64_t)allocation->cpu;
-		scheduler->steps.memory += sign * allocation->memory;
-	}
+	owner_count(scheduler, job->owner, allocation, sign);
 	assert(node->cpu_used >= 0 && node->memory_used >= 0 && job->cpu >= 0 && job->memory >= 0);
 	table_add(&scheduler->tallies, pair_key(allocation->job, allocation->node), sign);
 	if (sign > 0)
@@ -81,6 +76,20 @@ static void count(struct scheduler *scheduler, uint32_t slot, int32_t sign)
 	batch_count(scheduler, slot, sign);
 	node_update_room(scheduler, allocation->node);
 	job_update_share(scheduler, job);
+}
+
+void allocation_set_priority(struct scheduler *scheduler, uint32_t slot, uint32_t priority)
+{
+	struct allocation *allocation = &scheduler->allocations[slot];
+	bool has_level = allocation->id != 0 && !allocation->leaving;
+	if (has_level)
+		level_leave(scheduler, slot);
+	allocation->own_priority = (uint8_t)priority;
+	allocation->priority = (uint8_t)priority_against_others(scheduler->jobs[allocation->job]->owner, priority);
+	if (has_level) {
+		level_enter(scheduler, slot);
+		queue_node_preemptible(scheduler, allocation->node);
+	}
 }
 
 void allocation_borrow_cpu(struct scheduler *scheduler, uint32_t slot, uint32_t most)
@@ -199,7 +208,7 @@ uint32_t placement_make(struct scheduler *scheduler, struct job *job, uint32_t t
 	allocation->ports = request->port_count > 0 ? mem_copy(ports, request->port_count * sizeof *ports) : NULL;
 	allocation->port_count = (uint8_t)request->port_count;
 	allocation->resources = resources_copy(&request->resources);
-	allocation->priority = (uint8_t)job->priority;
+	allocation_set_priority(scheduler, slot, job->priority);
 	allocation->system = job_is_system(job);
 	allocation->lasts = settings_last(job->settings);
 	allocation->of_step = job->settings->step_of != NULL;
@@ -348,7 +357,7 @@ static uint32_t allocation_make(struct scheduler *scheduler, struct job *job, co
 	allocation->ports = settings->port_count > 0 ? mem_copy(facts->ports, ports_size) : NULL;
 	allocation->port_count = (uint8_t)settings->port_count;
 	allocation->resources = resources_copy(&resources);
-	allocation->priority = (uint8_t)(job->given_priority != 0 ? job->given_priority : settings->priority);
+	allocation_set_priority(scheduler, slot, job->given_priority != 0 ? job->given_priority : settings->priority);
 	allocation->system = settings->type == JOB_SYSTEM;
 	allocation->lasts = settings_last(settings);
 	allocation->of_step = settings->step_of != NULL;
@@ -377,7 +386,8 @@ void scheduler_allocated(struct scheduler *scheduler, const struct scheduler_all
 	}
 	bool shares_cpu = replacement_confirm(scheduler, facts);
 	struct job *job = job_open(scheduler, facts->job);
-	person_attach(scheduler, job, settings);
+	if (job->owner == NULL)
+		job->owner = owner_hold(scheduler, settings);
 	uint64_t key = pair_key(job->slot, facts->task);
 	uint32_t slot = table_get(&scheduler->singles, key, NO_SLOT), left = NO_SLOT;
 	if (slot == SINGLE_DELAYED)

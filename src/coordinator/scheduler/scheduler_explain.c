@@ -408,10 +408,10 @@ void scheduler_explain(const struct scheduler *scheduler, uint64_t id, struct bu
 		return;
 	}
 	if (scheduler_is_over_quota(scheduler, id)) {
-		enum quota_resource resource = person_exceeded_by(scheduler, job);
-		buffer_format(out, "quota: %s may reserve %s at a time, and has reserved %s.\n", job->person->name,
-		              QUOTA_TEXT(resource, job->person->limits.of[resource]),
-		              QUOTA_TEXT(resource, job->person->used.of[resource]));
+		enum quota_resource resource = owner_exceeded_by(scheduler, job);
+		buffer_format(out, "quota: %s may reserve %s at a time, and has reserved %s.\n", job->owner->name,
+		              QUOTA_TEXT(resource, job->owner->limits.of[resource]),
+		              QUOTA_TEXT(resource, job->owner->used.of[resource]));
 		return;
 	}
 	if (scheduler->known_nodes == 0) {

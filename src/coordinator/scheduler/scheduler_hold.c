@@ -22,10 +22,8 @@ enum { NOT_OVERTAKEN, OVERTAKEN, LAPSED };
 
 static bool goes_before(const struct job *job, const struct job *other)
 {
-	if (job_outranks(job, other) || job_outranks(other, job))
-		return job_outranks(job, other);
-	if (job_lasts(job) != job_lasts(other))
-		return job_lasts(job);
+	if (job_takes_over(job, other) || job_takes_over(other, job))
+		return job_takes_over(job, other);
 	return job->hold.overtaken_at != other->hold.overtaken_at ? job->hold.overtaken_at < other->hold.overtaken_at
 	                                                          : job->id < other->id;
 }
@@ -54,7 +52,7 @@ struct job *hold_choose(const struct scheduler *scheduler, struct job *first)
 	}
 	if (job == NULL || first == NULL)
 		return job != NULL ? job : first;
-	const struct shape *steps = heap_top(&scheduler->queues[true]); /* They may be behind a plain job. */
+	const struct shape *steps = heap_top(&job->owner->queues[true]); /* They may be behind a plain job. */
 	return job_takes_over(first, job) || (steps != NULL && job_outranks(heap_top(&steps->jobs), job)) ? first : job;
 }
 
@@ -113,11 +111,11 @@ void hold_note_block(struct scheduler *scheduler, const struct job *job)
 		review_by(scheduler, hold_due(scheduler, job));
 }
 
-void hold_note_quota(struct scheduler *scheduler, const struct person *person)
+void hold_note_quota(struct scheduler *scheduler, const struct owner *owner)
 {
 	for (struct job *job = LIST_FIRST(&scheduler->holds.holders), *next; job != NULL; job = next) {
 		next = LIST_NEXT(job, hold.link);
-		if (job->person == person && job_is_over_quota(scheduler, job))
+		if (job->owner == owner && job_is_over_quota(scheduler, job))
 			hold_forget(scheduler, job);
 	}
 }
@@ -162,8 +160,8 @@ void hold_note_placement(struct scheduler *scheduler, uint32_t placement)
 	const struct allocation *placed = &scheduler->allocations[placement];
 	struct job *job = scheduler->jobs[placed->job];
 	hold_forget(scheduler, job);
-	if (job->person != NULL)
-		hold_note_quota(scheduler, job->person);
+	if (job->owner->kind != OF_DEFAULT)
+		hold_note_quota(scheduler, job->owner);
 	if (placed->lasts)
 		hold_note_node(scheduler, placed->node);
 	for (size_t i = 0; job->shape->key.yields && allocation_is_batch(placed) && i < scheduler->blocked_count; i++) {

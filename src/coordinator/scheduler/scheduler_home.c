@@ -79,7 +79,7 @@ bool scheduler_can_take(struct scheduler *scheduler, uint64_t node, uint64_t job
 	     (task >= settings->node_count || !node_is_named(scheduler->nodes[slot], settings->nodes[task]))))
 		return false;
 	struct shape *shape = shape_hold(scheduler, settings);
-	const struct claimant claimant = {job, job, ALL_TASKS, settings->priority};
+	const struct claimant claimant = {job, job, ALL_TASKS, {shape->owner, settings->priority}};
 	bool fits = bit_get(shape->class->bits, slot) && node_capacity(scheduler, &shape->key.request, slot) >= count &&
 	            (job == 0 || reservations_quota(scheduler, &claimant, &shape->key.request, slot) >= count);
 	shape_release(scheduler, shape);
@@ -121,10 +121,11 @@ bool scheduler_can_stay(struct scheduler *scheduler, uint64_t allocation, const 
 		return false;
 	struct shape *shape = shape_hold(scheduler, settings);
 	const struct job *job = scheduler->jobs[scheduler->allocations[slot].job];
-	const struct claimant claimant = {job->id, job->id, task, settings->priority};
+	const struct claimant claimant = {job->id, job->id, task, {shape->owner, settings->priority}};
 	allocation_set_aside(scheduler, slot);
 	bool fits = bit_get(shape->class->bits, node) && node_fits(scheduler, &shape->key.request, node) &&
 	            reservations_quota(scheduler, &claimant, &shape->key.request, node) > 0 &&
+	            owner_allows(scheduler, shape->owner, settings, 1) &&
 	            (settings->max_per_node == 0 || tally(scheduler, job, node) < settings->max_per_node);
 	allocation_put_back(scheduler, slot);
 	shape_release(scheduler, shape);

@@ -156,12 +156,13 @@ struct shape {
 	uint32_t references;
 	bool own;
 	struct class *class;
+	struct owner *owner;
 	struct heap jobs;     /* that have tasks to place, the first in turn on top */
-	size_t queue_index;   /* in the scheduler's heap */
+	size_t queue_index;   /* in its owner's heap */
 	size_t blocked_index; /* in its list of blocked ones; HEAP_OUT */
 	uint64_t missing;     /* blocked, and placed whole: room for at least so many tasks has to come free */
 	bool is_parked;       /* Its owner's quota is used up, so it is neither in that heap nor in that list. */
-	LIST_ENTRY(shape) of_person;
+	LIST_ENTRY(shape) of_owner;
 	UT_hash_handle hh;
 };
 
@@ -216,23 +217,12 @@ struct replacement {
 	bool was_tried;
 };
 
-/* What the personal jobs of one owner use. */
-struct person {
-	char *name;
-	uint32_t jobs, live;
-	struct quota used, limits;
-	LIST_HEAD(, shape) parked;
-	uint64_t share; /* These two are as in a job. They change only when the queue is reordered. */
-	uint32_t counted;
-	UT_hash_handle hh;
-};
-
 struct job {
 	struct fair_entry entry;       /* in its `step_queue`; first, so that an entry can be cast to its job */
 	struct step_queue *step_queue; /* NULL: it is no step, or has no settings */
 	uint64_t turn;                 /* of that queue, when the job became its first */
 	struct scheduler_role role;
-	struct person *person; /* NULL: it is not personal */
+	struct owner *owner; /* NULL: it has had no settings yet */
 	struct buffer avoided; /* the ids of the nodes that it must not use (scheduler_avoid.c) */
 	struct hold hold;
 	struct replacement *replacement; /* NULL: it is a real job */
@@ -296,7 +286,8 @@ struct allocation {
 	struct amounts *resources; /* NULL: none */
 	uint16_t port_next_before; /* of its node, so that it can be as if it had not been */
 	uint8_t port_count;
-	uint8_t priority;
+	uint8_t priority;     /* against other owners, and so that of its level */
+	uint8_t own_priority; /* against the work of its owner */
 	bool system;
 	bool lasts;                /* of a service or system job */
 	bool of_step;              /* with resources */
@@ -349,9 +340,7 @@ struct scheduler {
 	size_t free_job_capacity;
 	struct table job_slots; /* by id */
 	LIST_HEAD(, job) systems;
-	struct heap queues[2]; /* of shapes, by their `of_steps` */
-	struct person *people;
-	bool people_changed;
+	struct owner *owners, *default_owner;
 	scheduler_quota_finder *find_quota;
 	void *quota_context;
 	struct step_queue *step_queues;
@@ -368,9 +357,6 @@ struct scheduler {
 		bool are_due, any_lost; /* A reservation's task may have become due, and one may have `lost_room`. */
 	} reservations;
 	uint32_t batch_tasks; /* in the lists of all nodes */
-	struct {
-		int64_t cpu, memory;
-	} steps;            /* what all steps with resources use */
 	struct heap delays; /* of jobs */
 	struct shape **blocked;
 	size_t blocked_count;
@@ -529,7 +515,7 @@ void shape_release(struct scheduler *scheduler, struct shape *shape);
 
 /* --- scheduler_queue.c ---------------------------------------------------------------------------------------------- */
 
-void queue_init(struct scheduler *scheduler);
+void owner_init_heaps(struct owner *owner);
 void queue_finish(struct scheduler *scheduler);
 void shape_init_heap(struct shape *shape);
 /* Whether it has tasks that may be placed now. A group comes as a whole; only what was refused of it may follow alone. */
@@ -538,15 +524,15 @@ bool job_wants(const struct job *job);
 void queue_update(struct scheduler *scheduler, struct job *job);
 void queue_leave(struct scheduler *scheduler, struct job *job);
 /* The same two for the heap alone, whatever the job wants. */
-void queue_enter_heap(struct scheduler *scheduler, struct job *job);
+void queue_enter_heap(struct job *job);
 void queue_leave_heap(struct scheduler *scheduler, struct job *job);
 struct job *queue_first(const struct scheduler *scheduler); /* of the shapes that are not blocked; NULL: none */
 /* Something about the job has changed that may let it be placed. */
 void queue_wake(struct scheduler *scheduler, struct job *job);
 void scheduler_queue_block(struct scheduler *scheduler, struct shape *shape, uint64_t missing);
 /* These take a shape out of the queue until its owner's quota has room for one of its tasks, and put it back. */
-void queue_park(struct scheduler *scheduler, struct shape *shape, struct person *person);
-void queue_unpark(struct scheduler *scheduler, struct shape *shape);
+void queue_park(struct shape *shape);
+void queue_unpark(struct shape *shape);
 /* The node has gained room. */
 void queue_node_gained(struct scheduler *scheduler, uint32_t slot);
 /* Something on it could be put out that could not before. */
@@ -554,7 +540,6 @@ void queue_node_preemptible(struct scheduler *scheduler, uint32_t slot);
 void job_update_share(const struct scheduler *scheduler, struct job *job);
 /* Shares are of what all nodes have, and that has changed. */
 void queue_reorder(struct scheduler *scheduler);
-void queue_reorder_people(struct scheduler *scheduler); /* What an owner uses has changed. */
 
 /* --- scheduler_steps.c ---------------------------------------------------------------------------------------------- */
 
@@ -604,6 +589,8 @@ void placement_take_back(struct scheduler *scheduler, uint32_t slot);
 /* It can no longer be put out, because it is or because it goes. */
 void level_leave(struct scheduler *scheduler, uint32_t slot);
 void level_enter(struct scheduler *scheduler, uint32_t slot);
+/* Also moves it to its level, which depends on the quota of its owner too. */
+void allocation_set_priority(struct scheduler *scheduler, uint32_t slot, uint32_t priority);
 /* It is as if it had ended, until it is put back: nothing but plans may be made meanwhile. */
 void allocation_set_aside(struct scheduler *scheduler, uint32_t slot);
 void allocation_put_back(struct scheduler *scheduler, uint32_t slot);

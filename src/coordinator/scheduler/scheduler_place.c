@@ -391,6 +391,8 @@ static bool place_random(struct scheduler *scheduler, struct job *job, uint64_t 
 		*ret_missing = least - count;
 	struct scheduler_failures failures = no_failures;
 	for (uint32_t i = 0; count >= least && i < count && i < wanted; i++) {
+		if (i >= least && job->id != PLANNED_JOB && job_is_over_quota(scheduler, job))
+			break;
 		if (i == 0 || !job->settings->group)
 			failures = failures_of(scheduler, job, tasks_first(job));
 		uint32_t drawn = i + draw(scheduler, slots + i, count - i, &failures);

@@ -80,7 +80,7 @@ static uint32_t nodes_without(struct scheduler *scheduler, uint64_t id, const st
 	struct shape *shape = shape_hold(scheduler, settings);
 	uint32_t count = 0, end = scheduler->slot_count;
 	const uint64_t *bits = shape->class->bits;
-	const struct claimant claimant = {id, id, NO_TASK, settings->priority};
+	const struct claimant claimant = {id, id, NO_TASK, {shape->owner, settings->priority}};
 	for (uint32_t slot = bits_next(bits, 0, end); slot < end; slot = bits_next(bits, slot + 1, end))
 		count += node_fits(scheduler, &shape->key.request, slot) && (job == NULL || tally(scheduler, job, slot) == 0) &&
 		         reservations_quota(scheduler, &claimant, &shape->key.request, slot) > 0;
@@ -176,7 +176,9 @@ bool scheduler_can_replace(struct scheduler *scheduler, uint64_t allocation, con
 	if (slot == NO_SLOT)
 		return false;
 	each_that_goes(scheduler, slot, settings->group, allocation_set_aside);
-	bool can = finds_place(scheduler, slot, settings, tasks);
+	const struct owner *owner = scheduler->jobs[scheduler->allocations[slot].job]->owner;
+	bool can = owner_allows(scheduler, owner, settings, settings->group ? tasks : 1) &&
+	           finds_place(scheduler, slot, settings, tasks);
 	each_that_goes(scheduler, slot, settings->group, allocation_put_back);
 	return can;
 }

@@ -9,7 +9,7 @@
 
 struct victim {
 	uint32_t slot;
-	uint32_t priority;
+	uint32_t priority, own_priority;
 	uint64_t size; /* the parts of cpu, memory and counted resources that it has, added */
 	uint64_t id;
 	bool port; /* it has a port that is asked for */
@@ -29,10 +29,19 @@ static bool is_enough(struct room short_of, const struct amounts *supply, const 
 	return short_of.cpu <= 0 && short_of.memory <= 0 && supply_capacity(supply, request) > 0;
 }
 
-/* A replacement takes no other service down. */
-static bool is_spared(const struct job *job, const struct allocation *allocation)
+/* A replacement takes no other service down. A level has the allocations of all owners, so it does not tell which of them a
+ * job of a namespace may preempt. */
+static bool is_spared(const struct scheduler *scheduler, const struct job *job, const struct allocation *allocation)
 {
-	return job->replacement != NULL && allocation->lasts;
+	const struct owner *owner = job->owner;
+	if (job->replacement != NULL && allocation->lasts)
+		return true;
+	if (owner->kind != OF_NAMESPACE)
+		return false;
+	if (scheduler->jobs[allocation->job]->owner == owner)
+		return allocation->own_priority + PREEMPTION_DISTANCE > job->priority;
+	return owner->max_priority == NAMESPACE_PRIORITY ||
+	       allocation->priority + PREEMPTION_DISTANCE > priority_against_others(owner, job->priority);
 }
 
 /* Whether those that have ports that are asked for could go; *priority is that of the highest of them, if it is higher. */
@@ -48,7 +57,8 @@ static bool ports_could_be_had(const struct scheduler *scheduler, const struct n
 			continue;
 		while ((slot = port_holder(node, request->ports[i], &cursor)) != NO_SLOT) {
 			const struct allocation *holder = &scheduler->allocations[slot];
-			if (holder->id == 0 || holder->system || holder->leaving || holder->priority > most || is_spared(job, holder))
+			if (holder->id == 0 || holder->system || holder->leaving || holder->priority > most ||
+			    is_spared(scheduler, job, holder))
 				return false;
 			*priority = holder->priority > *priority ? holder->priority : *priority;
 		}
@@ -63,7 +73,7 @@ static uint32_t price(const struct scheduler *scheduler, const struct job *job, 
 	const struct node *node = scheduler->nodes[slot];
 	const struct request *request = job_request(job);
 	uint32_t price = 0, most = job->priority > PREEMPTION_DISTANCE ? job->priority - PREEMPTION_DISTANCE : 0;
-	if (job->person != NULL || !node_is_usable(node) || node->level_count == 0 || node->levels[0].priority > most)
+	if (job->owner->kind == OF_PERSON || !node_is_usable(node) || node->level_count == 0 || node->levels[0].priority > most)
 		return 0;
 	if (quota(scheduler, job, slot) == 0 || !ports_could_be_had(scheduler, node, job, most, &price))
 		return 0;
@@ -75,12 +85,14 @@ static uint32_t price(const struct scheduler *scheduler, const struct job *job, 
 			return 0;
 		short_of.cpu -= level->cpu;
 		short_of.memory -= level->memory;
-		uint32_t at = supply.count > 0 || job->replacement != NULL ? level->first : NO_SLOT;
+		bool may_spare = job->replacement != NULL || job->owner->kind == OF_NAMESPACE;
+		uint32_t at = supply.count > 0 || may_spare ? level->first : NO_SLOT;
 		for (; at != NO_SLOT; at = scheduler->allocations[at].next) {
 			const struct allocation *allocation = &scheduler->allocations[at];
-			short_of.cpu += is_spared(job, allocation) ? allocation->cpu : 0;
-			short_of.memory += is_spared(job, allocation) ? allocation->memory : 0;
-			supply_add(&supply, allocation, !is_spared(job, allocation));
+			bool stays = is_spared(scheduler, job, allocation);
+			short_of.cpu += stays ? allocation->cpu : 0;
+			short_of.memory += stays ? allocation->memory : 0;
+			supply_add(&supply, allocation, !stays);
 		}
 		price = level->priority > price ? level->priority : price;
 	}
@@ -100,6 +112,8 @@ static int compare(const void *left, const void *right)
 	const struct victim *one = left, *other = right;
 	if (one->priority != other->priority)
 		return one->priority > other->priority ? -1 : 1;
+	if (one->own_priority != other->own_priority)
+		return one->own_priority > other->own_priority ? -1 : 1;
 	if (one->size != other->size)
 		return one->size < other->size ? -1 : 1;
 	return one->id < other->id ? -1 : one->id > other->id;
@@ -138,11 +152,11 @@ static size_t victims_choose(const struct scheduler *scheduler, const struct job
 		uint32_t at = node->levels[i].first;
 		for (; at != NO_SLOT; at = scheduler->allocations[at].next) {
 			const struct allocation *allocation = &scheduler->allocations[at];
-			if (is_spared(job, allocation))
+			if (is_spared(scheduler, job, allocation))
 				continue;
 			mem_grow(victims, capacity, count + 1);
-			victims[count++] = (struct victim){at, allocation->priority, size_of(node, allocation),
-			                                   allocation->id, has_port_of(allocation, request)};
+			victims[count++] = (struct victim){at, allocation->priority, allocation->own_priority,
+			                                   size_of(node, allocation), allocation->id, has_port_of(allocation, request)};
 			short_of.cpu -= allocation->cpu;
 			short_of.memory -= allocation->memory;
 			supply_add(&supply, allocation, 1);

@@ -1,19 +1,21 @@
-/* Whose turn it is. Jobs that have tasks to place lie in the heap of their shape; shapes that may fit somewhere lie in the
- * scheduler's heap, by the first of their jobs. A shape that fits nowhere is blocked until a node gains what it needs. */
+/* Whose turn it is. Jobs that have tasks to place lie in the heap of their shape; shapes that may fit somewhere lie in their
+ * owner's heap, by the first of their jobs. A shape that fits nowhere is blocked until a node gains what it needs. The owners
+ * compete only with their first jobs, so a change of what an owner uses reorders no heap. */
 #include "coordinator/scheduler/scheduler_parts.h"
 
 #include "base/memory.h"
 
 #include <assert.h>
 
+/* The jobs of a person go by their age. */
 static uint64_t share_of(const struct job *job)
 {
-	return job->person != NULL ? job->person->share : job->share;
+	return job->owner->kind == OF_PERSON ? 0 : job->share;
 }
 
 static uint32_t live_of(const struct job *job)
 {
-	return job->person != NULL ? job->person->counted : job->live;
+	return job->owner->kind == OF_PERSON ? 0 : job->live;
 }
 
 static bool job_before(const void *left, const void *right)
@@ -57,15 +59,13 @@ void shape_init_heap(struct shape *shape)
 	shape->jobs.moved = job_moved;
 }
 
-void queue_init(struct scheduler *scheduler)
+void owner_init_heaps(struct owner *owner)
 {
-	scheduler->queues[false] = scheduler->queues[true] = (struct heap){.before = shape_before, .moved = shape_moved};
+	owner->queues[false] = owner->queues[true] = (struct heap){.before = shape_before, .moved = shape_moved};
 }
 
 void queue_finish(struct scheduler *scheduler)
 {
-	heap_finish(&scheduler->queues[false]);
-	heap_finish(&scheduler->queues[true]);
 	heap_finish(&scheduler->delays);
 	mem_free(scheduler->blocked);
 }
@@ -78,24 +78,24 @@ static void unblock(struct scheduler *scheduler, struct shape *shape)
 	shape->blocked_index = HEAP_OUT;
 }
 
-/* In the scheduler's heap, at its place, when it has jobs and is not blocked. */
-static void shape_settle(struct scheduler *scheduler, struct shape *shape)
+/* In its owner's heap, at its place, when it has jobs and is not blocked. */
+static void shape_settle(struct shape *shape)
 {
 	if (shape->queue_index != HEAP_OUT)
-		heap_fix(&scheduler->queues[shape->key.of_steps], shape->queue_index);
+		heap_fix(&shape->owner->queues[shape->key.of_steps], shape->queue_index);
 	else if (shape->jobs.size > 0 && shape->blocked_index == HEAP_OUT && !shape->is_parked)
-		heap_insert(&scheduler->queues[shape->key.of_steps], shape);
+		heap_insert(&shape->owner->queues[shape->key.of_steps], shape);
 }
 
 /* Before its last job goes. */
 static void shape_empties(struct scheduler *scheduler, struct shape *shape)
 {
 	if (shape->queue_index != HEAP_OUT)
-		heap_remove(&scheduler->queues[shape->key.of_steps], shape->queue_index);
+		heap_remove(&shape->owner->queues[shape->key.of_steps], shape->queue_index);
 	if (shape->blocked_index != HEAP_OUT)
 		unblock(scheduler, shape);
 	if (shape->is_parked)
-		LIST_REMOVE(shape, of_person);
+		LIST_REMOVE(shape, of_owner);
 	shape->is_parked = false;
 }
 
@@ -117,7 +117,7 @@ void queue_update(struct scheduler *scheduler, struct job *job)
 	else if (job->step_queue != NULL)
 		step_queue_update(scheduler, job, true);
 	else
-		queue_enter_heap(scheduler, job);
+		queue_enter_heap(job);
 }
 
 void queue_leave(struct scheduler *scheduler, struct job *job)
@@ -143,31 +143,62 @@ static uint64_t dominant_share(const struct scheduler *scheduler, int64_t cpu, i
 }
 
 /* A step that waits uses nothing, so a fan-out would leave an array only one task. Against a batch job that runs, all steps
- * with resources therefore count as one job. */
+ * with resources of its owner therefore count as one job. */
 static bool step_before(const struct scheduler *scheduler, const struct job *step, const struct job *job)
 {
 	if (step->settings->step_of == NULL || job_rank(step) != job_rank(job) || job_lasts(job) || live_of(job) == 0)
 		return job_before(step, job);
-	return dominant_share(scheduler, scheduler->steps.cpu, scheduler->steps.memory) <= share_of(job);
+	return dominant_share(scheduler, job->owner->steps.cpu, job->owner->steps.memory) <= share_of(job);
 }
 
 /* Steps and other jobs have heaps of their own, because no single order agrees with both of theirs. */
-struct job *queue_first(const struct scheduler *scheduler)
+static struct job *first_of(const struct scheduler *scheduler, const struct owner *owner)
 {
-	const struct shape *plain = heap_top(&scheduler->queues[false]), *steps = heap_top(&scheduler->queues[true]);
+	const struct shape *plain = heap_top(&owner->queues[false]), *steps = heap_top(&owner->queues[true]);
 	struct job *job = plain != NULL ? heap_top(&plain->jobs) : NULL;
 	struct job *step = steps != NULL ? heap_top(&steps->jobs) : NULL;
 	return job == NULL || (step != NULL && step_before(scheduler, step, job)) ? step : job;
 }
 
-void queue_enter_heap(struct scheduler *scheduler, struct job *job)
+/* Compares the first jobs of two owners. The priority of an instance does not count here. */
+static bool owner_before(const struct scheduler *scheduler, const struct job *one, const struct job *other)
+{
+	if (job_rank_against_others(one) != job_rank_against_others(other))
+		return job_rank_against_others(one) > job_rank_against_others(other);
+	if (job_lasts(one) != job_lasts(other))
+		return job_lasts(one);
+	if ((one->replacement == NULL) != (other->replacement == NULL))
+		return one->replacement == NULL;
+	const struct owner_use *left = job_lasts(one) ? &one->owner->lasting : &one->owner->batch;
+	const struct owner_use *right = job_lasts(one) ? &other->owner->lasting : &other->owner->batch;
+	uint64_t left_share = dominant_share(scheduler, left->cpu, left->memory);
+	uint64_t right_share = dominant_share(scheduler, right->cpu, right->memory);
+	if (left_share != right_share)
+		return left_share < right_share;
+	if (left->live != right->live)
+		return left->live < right->live;
+	return one->owner->turn != other->owner->turn ? one->owner->turn < other->owner->turn : one->id < other->id;
+}
+
+struct job *queue_first(const struct scheduler *scheduler)
+{
+	struct job *first = NULL;
+	for (const struct owner *owner = scheduler->owners; owner != NULL; owner = owner->hh.next) {
+		struct job *job = first_of(scheduler, owner);
+		if (first == NULL || (job != NULL && owner_before(scheduler, job, first)))
+			first = job;
+	}
+	return first;
+}
+
+void queue_enter_heap(struct job *job)
 {
 	struct shape *shape = job->shape;
 	if (job->heap_index != HEAP_OUT)
 		heap_fix(&shape->jobs, job->heap_index);
 	else
 		heap_insert(&shape->jobs, job);
-	shape_settle(scheduler, shape);
+	shape_settle(shape);
 }
 
 void queue_leave_heap(struct scheduler *scheduler, struct job *job)
@@ -180,42 +211,42 @@ void queue_leave_heap(struct scheduler *scheduler, struct job *job)
 		shape_empties(scheduler, shape);
 	heap_remove(&shape->jobs, job->heap_index);
 	if (shape->jobs.size > 0)
-		shape_settle(scheduler, shape);
+		shape_settle(shape);
 }
 
 void queue_wake(struct scheduler *scheduler, struct job *job)
 {
 	if (job->heap_index != HEAP_OUT && job->shape->is_parked && job->shape->own) /* It may need fewer tasks now. */
-		queue_unpark(scheduler, job->shape);
+		queue_unpark(job->shape);
 	if (job->heap_index == HEAP_OUT || job->shape->blocked_index == HEAP_OUT)
 		return;
 	unblock(scheduler, job->shape);
-	shape_settle(scheduler, job->shape);
+	shape_settle(job->shape);
 }
 
 void scheduler_queue_block(struct scheduler *scheduler, struct shape *shape, uint64_t missing)
 {
 	assert(shape->queue_index != HEAP_OUT && shape->blocked_index == HEAP_OUT);
-	heap_remove(&scheduler->queues[shape->key.of_steps], shape->queue_index);
+	heap_remove(&shape->owner->queues[shape->key.of_steps], shape->queue_index);
 	mem_grow(scheduler->blocked, scheduler->blocked_capacity, scheduler->blocked_count + 1);
 	shape->blocked_index = scheduler->blocked_count;
 	scheduler->blocked[scheduler->blocked_count++] = shape;
 	shape->missing = missing;
 }
 
-void queue_park(struct scheduler *scheduler, struct shape *shape, struct person *person)
+void queue_park(struct shape *shape)
 {
 	assert(shape->queue_index != HEAP_OUT && !shape->is_parked);
-	heap_remove(&scheduler->queues[shape->key.of_steps], shape->queue_index);
-	LIST_INSERT_HEAD(&person->parked, shape, of_person);
+	heap_remove(&shape->owner->queues[shape->key.of_steps], shape->queue_index);
+	LIST_INSERT_HEAD(&shape->owner->parked, shape, of_owner);
 	shape->is_parked = true;
 }
 
-void queue_unpark(struct scheduler *scheduler, struct shape *shape)
+void queue_unpark(struct shape *shape)
 {
-	LIST_REMOVE(shape, of_person);
+	LIST_REMOVE(shape, of_owner);
 	shape->is_parked = false;
-	shape_settle(scheduler, shape);
+	shape_settle(shape);
 }
 
 /* How many tasks of the shape the node may take that it could not take before; no fewer than it does. */
@@ -248,7 +279,7 @@ void queue_node_gained(struct scheduler *scheduler, uint32_t slot)
 			continue;
 		}
 		unblock(scheduler, shape);
-		shape_settle(scheduler, shape);
+		shape_settle(shape);
 	}
 }
 
@@ -261,7 +292,7 @@ void queue_node_preemptible(struct scheduler *scheduler, uint32_t slot)
 		    !preemption_could_help(scheduler, job, slot))
 			continue;
 		unblock(scheduler, shape);
-		shape_settle(scheduler, shape);
+		shape_settle(shape);
 	}
 }
 
@@ -270,20 +301,9 @@ void job_update_share(const struct scheduler *scheduler, struct job *job)
 	job->share = dominant_share(scheduler, job->cpu, job->memory);
 }
 
-void queue_reorder_people(struct scheduler *scheduler)
-{
-	scheduler->people_changed = false;
-	for (struct person *person = scheduler->people; person != NULL; person = person->hh.next) {
-		person->share = dominant_share(scheduler, person->used.of[QUOTA_CPU], person->used.of[QUOTA_MEMORY]);
-		person->counted = person->live;
-	}
-	heap_order(&scheduler->queues[false]);
-}
-
 void queue_reorder(struct scheduler *scheduler)
 {
 	scheduler->totals_changed = false;
-	scheduler->people_changed = scheduler->people != NULL;
 	for (uint32_t i = 0; i < scheduler->job_count; i++) {
 		if (scheduler->jobs[i] != NULL)
 			job_update_share(scheduler, scheduler->jobs[i]);
@@ -293,6 +313,8 @@ void queue_reorder(struct scheduler *scheduler)
 		if (job != NULL && job->heap_index == 0)
 			heap_order(&job->shape->jobs);
 	}
-	heap_order(&scheduler->queues[false]);
-	heap_order(&scheduler->queues[true]);
+	for (struct owner *owner = scheduler->owners; owner != NULL; owner = owner->hh.next) {
+		heap_order(&owner->queues[false]);
+		heap_order(&owner->queues[true]);
+	}
 }

@@ -154,8 +154,10 @@ static enum replacement_state update_request(struct scheduler *scheduler, struct
 	bool is_new = slot != NO_SLOT || replacement->stops_first ||
 	              asked->may_preempt != replacement->asked.may_preempt;
 	replacement->asked = *asked;
-	if (asked->stops_first || !fits_when_idle(scheduler, job, false))
-		return fits_when_idle(scheduler, job, true) ? REPLACEMENT_STOPS_FIRST : REPLACEMENT_NEVER_FITS;
+	if (asked->stops_first || !fits_when_idle(scheduler, job, false) || job_is_over_quota(scheduler, job))
+		return fits_when_idle(scheduler, job, true) && !job_is_over_quota(scheduler, job)
+		               ? REPLACEMENT_STOPS_FIRST
+		               : REPLACEMENT_NEVER_FITS;
 	if (is_new) {
 		replacement->was_tried = false;
 		queue_wake(scheduler, job);

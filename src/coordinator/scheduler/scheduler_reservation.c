@@ -52,6 +52,7 @@ static void destroy(struct scheduler *scheduler, struct reservation *one)
 	end(scheduler, one);
 	LIST_REMOVE(one, of_job);
 	HASH_DELETE(hh, scheduler->reservations.all, one);
+	owner_release(scheduler, one->priority_of);
 	mem_free(one);
 }
 
@@ -92,7 +93,7 @@ void reservations_finish(struct scheduler *scheduler)
 
 static bool fits_beside_others(const struct scheduler *scheduler, const struct reservation *one, uint32_t slot)
 {
-	const struct claimant claimant = {one->key.job, one->owner, NO_TASK, one->priority};
+	const struct claimant claimant = {one->key.job, one->owner, NO_TASK, {one->priority_of, one->priority}};
 	return node_fits(scheduler, &one->request, slot) &&
 	       reservations_quota(scheduler, &claimant, &one->request, slot) > 0;
 }
@@ -391,6 +392,7 @@ static struct reservation *open_reservation(struct scheduler *scheduler, struct 
 	one = mem_zero(sizeof *one);
 	one->key = (struct reservation_key){room->job, claim->task, claim->is_fallback};
 	one->node = NO_SLOT;
+	one->priority_of = owner_hold(scheduler, claim->settings);
 	LIST_INSERT_HEAD(&room->reservations, one, of_job);
 	HASH_ADD(hh, scheduler->reservations.all, key, sizeof one->key, one);
 	return one;

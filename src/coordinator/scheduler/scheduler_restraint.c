@@ -4,21 +4,26 @@
 
 bool job_outranks(const struct job *job, const struct job *other)
 {
+	if (job->owner != other->owner)
+		return job_rank_against_others(job) > job_rank_against_others(other);
 	if (job_rank(job) != job_rank(other))
 		return job_rank(job) > job_rank(other);
 	return job->role.instance != 0 && other->role.instance != 0 && job->role.priority > other->role.priority;
 }
 
+/* What counts between owners comes first, so that the jobs of several owners cannot take a hold over in a cycle. */
 bool job_takes_over(const struct job *job, const struct job *holder)
 {
-	return job_outranks(job, holder) || (job_rank(job) == job_rank(holder) && job_lasts(job) && !job_lasts(holder));
+	if (job_rank_against_others(job) == job_rank_against_others(holder) && job_lasts(job) != job_lasts(holder))
+		return job_lasts(job);
+	return job_outranks(job, holder);
 }
 
 bool hold_would_restrain(const struct scheduler *scheduler, const struct job *holder, const struct job *job)
 {
 	return job != holder && job->shape->key.yields && !job_outranks(job, holder) &&
 	       (job_lasts(holder) || job->shape->key.has_resources || scheduler->holds.restrain_jobs ||
-	        holder->person != NULL || job->person != NULL);
+	        holder->owner != job->owner || job->owner->kind == OF_PERSON);
 }
 
 static bool hold_restrains(const struct scheduler *scheduler, const struct node *node, enum hold_kind kind,
@@ -96,7 +101,7 @@ static uint32_t claims_quota(const struct scheduler *scheduler, const struct cla
 /* A build may use the room of another build of its worker job, so that a correction can replace one that crashes. */
 static bool respects(const struct claimant *claimant, const struct reservation *one)
 {
-	if (claimant->priority > one->priority)
+	if (priority_exceeds(claimant->priority, (struct priority){one->priority_of, one->priority}))
 		return false;
 	if (claimant->job == 0)
 		return true;
@@ -126,18 +131,18 @@ uint32_t reservations_quota(const struct scheduler *scheduler, const struct clai
 /* A replacement takes the room of no task that is down, whatever their priorities. */
 static struct claimant claimant_of(const struct scheduler *scheduler, const struct job *job)
 {
-	const struct claimant unrestrained = {.priority = UINT32_MAX};
+	const struct claimant unrestrained = {.priority = {scheduler->default_owner, UINT32_MAX}};
 	const struct job *real = job->id == PLANNED_JOB ? scheduler->planned_for : job;
 	if (!settings_last(job->settings))
-		return job->shape->key.yields ? (struct claimant){.priority = job->priority} : unrestrained;
+		return (struct claimant){.priority = {job->owner, job->shape->key.yields ? job->priority : UINT32_MAX}};
 	if (real == NULL)
 		return unrestrained;
 	uint64_t id = job_public_id(real), owner = real->role.owner != 0 ? real->role.owner : id;
 	if (job->replacement != NULL)
-		return (struct claimant){id, owner, job->replacement->task, 0};
+		return (struct claimant){id, owner, job->replacement->task, {job->owner, 0}};
 	bool has_all_tasks = job->settings->group || job_is_system(job);
 	uint32_t task = job == real ? job->placing : NO_TASK; /* A plan numbers its tasks anew. */
-	return (struct claimant){id, owner, has_all_tasks ? ALL_TASKS : task, job->priority};
+	return (struct claimant){id, owner, has_all_tasks ? ALL_TASKS : task, {job->owner, job->priority}};
 }
 
 uint32_t restraint_quota(const struct scheduler *scheduler, const struct job *job, const struct request *each,

@@ -16,7 +16,7 @@ void hold_note_placement(struct scheduler *scheduler, uint32_t placement);
 void hold_note_end(struct scheduler *scheduler, const struct allocation *allocation);
 void hold_forget(struct scheduler *scheduler, struct job *job); /* It has had its turn, or no longer waits. */
 void hold_note_block(struct scheduler *scheduler, const struct job *job);
-void hold_note_quota(struct scheduler *scheduler, const struct person *person); /* Less of it may be left. */
+void hold_note_quota(struct scheduler *scheduler, const struct owner *owner); /* Less of it may be left. */
 void hold_note_node(struct scheduler *scheduler, uint32_t slot); /* Its state or its lasting work has changed. */
 void hold_explain(const struct scheduler *scheduler, const struct job *job, struct buffer *out);
 
@@ -68,9 +68,10 @@ struct reservation {
 	uint64_t owner; /* This is the job, or the worker job whose build it is. */
 	uint32_t node;
 	uint32_t priority;
-	bool has_room;  /* The node has the room for it. Only then does lasting work respect it. */
-	bool lost_room; /* It had the room, but work that it does not restrain has taken that. */
-	bool has_ids;   /* The ports and counted resources of a stopping task of its group count for it. */
+	struct owner *priority_of; /* It holds a reference to the owner of its job. */
+	bool has_room;             /* The node has the room for it. Only then does lasting work respect it. */
+	bool lost_room;            /* It had the room, but work that it does not restrain has taken that. */
+	bool has_ids;              /* The ports and counted resources of a stopping task of its group count for it. */
 	bool needs_node;
 	bool may_search; /* All other claims have had their own nodes, so this one may look at every node. */
 	uint64_t revision;
@@ -105,7 +106,8 @@ void reservations_finish(struct scheduler *scheduler);
 struct claimant {
 	uint64_t job, owner; /* Both are 0 for batch work. */
 	uint32_t task;       /* It may use the reservation of this task of its job. May be NO_TASK or ALL_TASKS. */
-	uint32_t priority;   /* It may use reservations of a lower priority. */
+	/* It may use reservations of a lower priority. */
+	struct priority priority;
 };
 
 struct restraint {

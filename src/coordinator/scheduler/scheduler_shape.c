@@ -113,6 +113,10 @@ static void class_key(const struct job_settings *settings, struct buffer *out)
 {
 	key_add(out, settings->datacenter);
 	key_add(out, job_person(settings));
+	if (settings->isolation.namespace.size != 0) { /* Each owner has shapes of its own. */
+		buffer_append_char(out, 'n');
+		key_add(out, settings->isolation.namespace);
+	}
 	buffer_append_char(out, settings->is_confined ? 'c' : '-');
 	buffer_append_char(out, needs_inbound(settings) ? 'i' : '-');
 	buffer_append_u32(out, settings->on_count);
@@ -241,6 +245,7 @@ struct shape *shape_hold_for(struct scheduler *scheduler, const struct job_setti
 	shape->references = 1;
 	shape->own = own;
 	shape->class = class;
+	shape->owner = owner_hold(scheduler, settings);
 	shape->queue_index = shape->blocked_index = HEAP_OUT;
 	shape_init_heap(shape);
 	if (!own)
@@ -256,6 +261,7 @@ void shape_release(struct scheduler *scheduler, struct shape *shape)
 	if (!shape->own)
 		HASH_DELETE(hh, scheduler->shapes, shape);
 	class_release(scheduler, shape->class);
+	owner_release(scheduler, shape->owner);
 	heap_finish(&shape->jobs);
 	mem_free(shape);
 }

@@ -70,7 +70,7 @@ void step_queue_update(struct scheduler *scheduler, struct job *job, bool waits)
 	/* In this order, a shape that is blocked stays so. */
 	if (queue->first != NULL) {
 		queue->first->turn = queue->turn;
-		queue_enter_heap(scheduler, queue->first);
+		queue_enter_heap(queue->first);
 	}
 	if (before != NULL)
 		queue_leave_heap(scheduler, before);

@@ -95,10 +95,10 @@ const struct route queue_routes[] = {
 		MEMBER("concurrency", AS_NUMBER, "From 1 to 1000", .field = "concurrency", .required = true))},
 	{"DELETE", "/v1/queue-limits/{pattern*}", "deleteQueueLimit", "Remove the limit of a queue or a prefix", handle_native,
 	 .request = BODY(SET_QUEUE_LIMIT), .parameters = PARAMETERS(PATTERN)},
-	{"GET", "/v1/quotas", "listQuotas", "List each person's limits, and what their running tasks have reserved",
+	{"GET", "/v1/quotas", "listQuotas", "List the limits of people and namespaces, and what they have reserved",
 	 handle_native, .request = BODY(LIST_QUOTAS),
 	 .response = "[Quota{owner:string,cpu:number?,reserved_cpu:number?,memory:integer?,reserved_memory:integer?,"
-	             "gpus:integer?,reserved_gpus:integer?}]"},
+	             "gpus:integer?,reserved_gpus:integer?,max_priority:integer?}]"},
 	{"GET", "/v1/workload", "listWorkload", "List the tasks and steps that wait, and then those that run", list_workload,
 	 .request = BODY(EXPLAIN_WORKLOAD),
 	 .response = LIST_OF("Work{position:integer,kind:(job|step),name:string,state:(running|waiting),count:integer,job:integer?,"

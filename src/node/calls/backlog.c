@@ -31,6 +31,7 @@ TAILQ_HEAD(lane_list, window_lane);
 struct window {
 	uint64_t id;
 	int32_t priority;
+	char prefix[NAME_PREFIX_SIZE]; /* of its namespace */
 	struct pass pass;
 	size_t weight;
 	size_t lane_count;
@@ -117,6 +118,7 @@ static struct window *need_window(struct backlog *backlog, const struct call_que
 	window = mem_zero(sizeof *window);
 	window->id = queue->id;
 	window->priority = queue->priority;
+	memcpy(window->prefix, queue->process->name.data, name_prefix(queue->process->name).size);
 	TAILQ_INIT(&window->open);
 	TAILQ_INIT(&window->empty);
 	TAILQ_INIT(&window->woken);
@@ -558,17 +560,19 @@ static bool fill_window(struct node *node, struct window *window, long long unti
 void backlog_fill(struct node *node, long long until_us)
 {
 	struct backlog *backlog = &node->calls->backlog;
-	int64_t lowest = INT64_MIN;
+	bool has_work = false;
 	struct window *next;
 	take_moved_calls(node);
 	if (backlog->limited.size != 0)
 		wake_lanes(backlog, node->host->clock.now(node->context));
+	dispatch_release_priorities(node->calls->dispatch);
 	for (struct window *window = TAILQ_FIRST(&backlog->unfinished); window != NULL; window = next) {
 		/* Rule 1. Opening lanes can take long, so that holds up only lower priorities. */
-		int64_t needed = fill_window(node, window, until_us)
-		                         ? INT64_MIN
-		                         : (int64_t)window->priority + !TAILQ_EMPTY(&window->empty);
-		lowest = needed > lowest ? needed : lowest;
+		if (!fill_window(node, window, until_us)) {
+			has_work = true;
+			dispatch_hold_below(node->calls->dispatch, slice_of(window->prefix),
+			                    (int64_t)window->priority + !TAILQ_EMPTY(&window->empty));
+		}
 		next = TAILQ_NEXT(window, link);
 		if (!TAILQ_EMPTY(&window->empty) || has_lanes_outside(window))
 			continue;
@@ -576,8 +580,7 @@ void backlog_fill(struct node *node, long long until_us)
 		window->is_unfinished = false;
 		free_window_if_unused(backlog, window);
 	}
-	backlog->has_work = lowest != INT64_MIN;
-	dispatch_set_lowest_priority(node->calls->dispatch, lowest);
+	backlog->has_work = has_work;
 }
 
 /* The windows take turns at being first, so that one with many lanes does not use up the time of every turn. */

@@ -9,7 +9,8 @@
  * pass over the index finds it. A lane's passes read its instances in the order of their ids, and a window's passes read
  * its lanes in the order of their arrival. Three rules keep the dispatcher's choice what it would be with all calls:
  *
- * 1. When a lane runs empty, it is refilled before any call of the same or a lower priority is dispatched.
+ * 1. When a lane runs empty, it is refilled before any call of the same or a lower priority is dispatched in its
+ *    namespace.
  * 2. While others wait outside the window, an instance or a lane that has had its turn leaves it until the next pass.
  * 3. While lanes wait outside the window, one that is at its limit leaves it until the limit allows a start. */
 #ifndef CLUSTERD_NODE_CALLS_BACKLOG_H

@@ -1,4 +1,4 @@
-/* Gives the scheduler the quotas of the catalog, and tells others what the scheduler has counted for each person. */
+/* Gives the scheduler the quotas of the catalog, and tells others what the scheduler has counted for each owner. */
 #include "catalog/tables/jobs/policy.h"
 #include "node/jobs/placing_internal.h"
 
@@ -28,7 +28,7 @@ void quotas_effect(struct node *node, const struct effect *effect)
 
 struct quota quotas_used_by(const struct node *node, struct slice owner)
 {
-	return node->placing->leading ? scheduler_used_by(node->placing->scheduler, owner) : (struct quota){{0}};
+	return node->placing->leading ? scheduler_used_by(node->placing->scheduler, owner) : (struct quota){0};
 }
 
 void quotas_list_people(const struct node *node, struct buffer *out)

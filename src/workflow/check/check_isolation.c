@@ -46,6 +46,7 @@ struct isolation_settings isolation_settings_copy(const struct isolation_setting
 {
 	struct isolation_settings copy = *settings;
 	copy.user = settings->user.size != 0 ? slice_of(arena_string(arena, settings->user)) : SLICE("");
+	copy.namespace = settings->namespace.size != 0 ? slice_of(arena_string(arena, settings->namespace)) : SLICE("");
 	copy.read_only = copy_paths(settings->read_only, settings->read_only_count, arena);
 	copy.writable = copy_paths(settings->writable, settings->writable_count, arena);
 	copy.image.name = slice_of(arena_string(arena, settings->image.name));

@@ -43,13 +43,14 @@ static void rename_one(const struct renaming *renaming, struct slice *name)
 		                  SLICE_ARGS(*name));
 }
 
-static void rename_secrets(const struct renaming *renaming, struct secret_uses *secrets,
-                           struct isolation_settings *isolation)
+static void put_in_namespace(const struct renaming *renaming, struct secret_uses *secrets,
+                             struct isolation_settings *isolation)
 {
 	struct secret_use *items = (struct secret_use *)(uintptr_t)secrets->items;
 	for (uint32_t i = 0; i < secrets->count; i++)
 		rename_one(renaming, &items[i].name);
 	rename_one(renaming, &isolation->image.secret);
+	isolation->namespace = name_namespace(renaming->checker->unit->prefix);
 }
 
 /* A key is any text, so one of `default` can look as if it had a prefix. node/jobs/template_render.c checks those. */
@@ -72,7 +73,7 @@ static void rename_inputs(const struct renaming *renaming, const struct job_temp
 static void rename_job(const struct renaming *renaming, struct job_settings *job)
 {
 	struct unit *unit = renaming->checker->unit;
-	rename_secrets(renaming, &job->secrets, &job->isolation);
+	put_in_namespace(renaming, &job->secrets, &job->isolation);
 	rename_one(renaming, &job->workflow);
 	job->project = name_with_prefix(&unit->arena, unit->prefix, job->project);
 	job->keys = name_with_prefix(&unit->arena, unit->prefix, job->keys);
@@ -135,7 +136,7 @@ void check_add_prefixes(struct checker *checker)
 		if (definition->kind == DEFINITION_JOB)
 			rename_job(&renaming, definition->job);
 		else if (definition->kind == DEFINITION_PROCESS)
-			rename_secrets(&renaming, &definition->settings.secrets, &definition->settings.isolation);
+			put_in_namespace(&renaming, &definition->settings.secrets, &definition->settings.isolation);
 		if (checker->unit->person.size != 0 && definition->kind != DEFINITION_WORKFLOW)
 			give_to_person(&renaming, definition);
 		definition->name = (struct slice){definition->name.data - size, definition->name.size + size};
@@ -146,5 +147,5 @@ void check_add_prefixes_to_overrides(struct checker *checker, struct overrides *
 {
 	const struct renaming renaming = {checker, overrides->span};
 	rename_one(&renaming, &overrides->process);
-	rename_secrets(&renaming, &overrides->settings.secrets, &overrides->settings.isolation);
+	put_in_namespace(&renaming, &overrides->settings.secrets, &overrides->settings.isolation);
 }

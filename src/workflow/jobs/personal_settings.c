@@ -120,8 +120,8 @@ struct quota job_needs_at_once(const struct job_settings *settings, uint64_t mem
 {
 	int64_t tasks = settings->group || settings->placement == JOB_RANDOM ? settings->count : 1;
 	int64_t most = INT64_MAX / 2 / tasks;
-	return (struct quota){{tasks * settings->cpu, tasks * ((int64_t)memory < most ? (int64_t)memory : most),
-	                       tasks * resource_request_count(&settings->resources, SLICE(RESOURCE_GPU))}};
+	return (struct quota){.of = {tasks * settings->cpu, tasks * ((int64_t)memory < most ? (int64_t)memory : most),
+	                             tasks * resource_request_count(&settings->resources, SLICE(RESOURCE_GPU))}};
 }
 
 void job_enter_partition(struct job_settings *settings, const char *name, const char *tag, struct arena *arena)

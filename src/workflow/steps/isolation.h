@@ -23,6 +23,8 @@ struct isolation_settings {
 	bool trusted;
 	bool is_of_person; /* It is in the namespace of `user`, and so runs only where a personal job of that user can. */
 	struct slice user; /* empty: not set */
+	/* The definition is in this namespace. The name is empty for `default`. */
+	struct slice namespace;
 	enum sandbox_setting sandbox;
 	struct slice *read_only;
 	struct slice *writable;

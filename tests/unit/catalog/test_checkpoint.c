@@ -273,7 +273,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"UPDATE token SET namespace = 'n'",
 		"INSERT INTO namespace VALUES ('n', NULL)",
 		"INSERT INTO partition VALUES ('p', '*', 0, 1, 1, 1, 1)",
-		"INSERT INTO quota VALUES ('o', 1, 1, 1)",
+		"INSERT INTO quota VALUES ('o', 1, 1, 1, 60)",
 		"INSERT INTO account VALUES ('u', 1, 1)",
 		"INSERT INTO step_policy VALUES (1, 'p', '*', 1, 1, '')",
 		"INSERT INTO audit VALUES (1, 1, 't', 'a', 'o', '', NULL)",

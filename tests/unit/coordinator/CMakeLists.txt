@@ -11,6 +11,7 @@ foreach(test fork instance_options stored_files settled_ends flow_control event_
   clusterd_unit_test(${test} code_fixture job_fixture)
 endforeach()
 clusterd_unit_test(dispatch clusterd_coordinator)
+clusterd_unit_test(dispatch_namespaces clusterd_coordinator)
 clusterd_unit_test(dispatch_pacing clusterd_coordinator)
 clusterd_unit_test(dispatch_suspects clusterd_coordinator)
 clusterd_unit_test(avoided_nodes scheduler_fixture)

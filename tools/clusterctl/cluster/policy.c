@@ -37,12 +37,18 @@ static bool parse_count(const char *word, uint64_t *ret_value)
 	return is_valid;
 }
 
+static bool parse_priority(const char *word, uint64_t *ret_value)
+{
+	return parse_count(word, ret_value) && *ret_value >= NAMESPACE_PRIORITY && *ret_value <= JOB_PRIORITY_MAX;
+}
+
 static const struct value_kind {
 	bool (*parse)(const char *word, uint64_t *ret_value);
 	const char *description;
 } a_time = {parse_duration, "a duration such as 90m or 2d"},
   a_size = {parse_size, "a size of at least 1M, such as 512M or 8G"},
-  some_cpus = {parse_cpu, "a number such as 64 or 0.5"}, a_count = {parse_count, "a whole number"};
+  some_cpus = {parse_cpu, "a number such as 64 or 0.5"}, a_count = {parse_count, "a whole number"},
+  a_priority = {parse_priority, "a number from 50 to 100"};
 
 static bool read_value(const struct arguments *arguments, const char *option, const struct value_kind *kind,
                        int64_t *ret_value)
@@ -118,7 +124,7 @@ int run_partition_delete(struct context *context, const struct arguments *argume
 static bool read_owner(const struct arguments *arguments, Clusterd__Wire__SetQuota *body)
 {
 	if (flag_given(arguments, "--everyone") == (arguments->value_count == 1))
-		return FAIL_WITH(false, "give either the name of a Unix user or --everyone");
+		return FAIL_WITH(false, "give either the name of a Unix user, " OWNER_NAMESPACE "NAME or --everyone");
 	body->owner = unconst(arguments->value_count == 1 ? arguments->values[0] : EVERYONE);
 	return true;
 }
@@ -129,10 +135,14 @@ int run_quota_set(struct context *context, const struct arguments *arguments)
 	Clusterd__Wire__SetQuota *body = request->set_quota;
 	if (!read_owner(arguments, body) || !read_value(arguments, "--cpu", &some_cpus, &body->cpu) ||
 	    !read_value(arguments, "--memory", &a_size, &body->memory) ||
-	    !read_value(arguments, "--gpus", &a_count, &body->gpus))
+	    !read_value(arguments, "--gpus", &a_count, &body->gpus) ||
+	    !read_value(arguments, "--max-priority", &a_priority, &body->max_priority))
 		return EXIT_USAGE;
-	if (body->cpu == POLICY_KEEP && body->memory == POLICY_KEEP && body->gpus == POLICY_KEEP)
-		return FAIL_WITH(EXIT_USAGE, "give a limit with --cpu, --memory or --gpus");
+	if (body->max_priority == POLICY_KEEP) /* Release 0.11 lacks the field, so it stays empty. */
+		body->max_priority = 0;
+	if (body->cpu == POLICY_KEEP && body->memory == POLICY_KEEP && body->gpus == POLICY_KEEP &&
+	    body->max_priority == 0)
+		return FAIL_WITH(EXIT_USAGE, "give a limit with --cpu, --memory, --gpus or --max-priority");
 	return ask(context, request, NULL);
 }
 

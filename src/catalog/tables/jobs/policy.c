@@ -50,6 +50,7 @@ int catalog_quota_of(struct catalog *catalog, struct slice owner, struct quota *
 	while (statement_next(catalog, statement, &result)) {
 		for (int resource = 0; resource < QUOTA_RESOURCES; resource++)
 			ret_limits->of[resource] = sqlite3_column_int64(statement, resource);
+		ret_limits->max_priority = sqlite3_column_int64(statement, QUOTA_RESOURCES);
 	}
 	return result;
 }
@@ -71,7 +72,8 @@ int catalog_quota_change(struct catalog *catalog, struct slice owner, const stru
 	    (code = STATEMENT_RUN(catalog, STATEMENT_QUOTA_INSERT, sql_name(owner))) != 0)
 		return code;
 	code = STATEMENT_RUN(catalog, STATEMENT_QUOTA_CHANGE, sql_name(owner), sql_number(changes->of[QUOTA_CPU]),
-	                     sql_number(changes->of[QUOTA_MEMORY]), sql_number(changes->of[QUOTA_GPUS]));
+	                     sql_number(changes->of[QUOTA_MEMORY]), sql_number(changes->of[QUOTA_GPUS]),
+	                     sql_number(changes->max_priority));
 	return code != 0 ? code : 1;
 }
 

@@ -18,13 +18,14 @@
 	  " nullif(?6, -1), nullif(?7, -1))") \
 	X(STATEMENT_PARTITION_UNDEFAULT, "UPDATE partition SET is_default = 0 WHERE is_default AND name <> ?1") \
 	X(STATEMENT_PARTITION_DELETE, "DELETE FROM partition WHERE name = ?1") \
-	X(STATEMENT_QUOTA_OF, "SELECT " QUOTA_LIMITS " FROM (SELECT 1) LEFT JOIN quota AS own ON own.owner = ?1" \
-	  " LEFT JOIN quota AS base ON base.owner = '" EVERYONE "'") \
+	X(STATEMENT_QUOTA_OF, "SELECT " QUOTA_LIMITS ", " OR_NONE("own.max_priority") \
+	  " FROM (SELECT 1) LEFT JOIN quota AS own ON own.owner = ?1" \
+	  " LEFT JOIN quota AS base ON base.owner = '" EVERYONE "' AND ?1 NOT GLOB '" OWNER_NAMESPACE "*'") \
 	X(STATEMENT_QUOTA_OWNERS, "SELECT owner FROM quota WHERE owner > ?1 ORDER BY owner") \
 	X(STATEMENT_QUOTA_OTHERS, "SELECT count(*) FROM quota WHERE owner <> ?1") \
 	X(STATEMENT_QUOTA_INSERT, "INSERT OR IGNORE INTO quota (owner) VALUES (?1)") \
 	X(STATEMENT_QUOTA_CHANGE, "UPDATE quota SET " CHANGED("cpu", "?2") ", " CHANGED("memory", "?3") ", " \
-	  CHANGED("gpus", "?4") " WHERE owner = ?1") \
+	  CHANGED("gpus", "?4") ", " CHANGED("max_priority", "?5") " WHERE owner = ?1") \
 	X(STATEMENT_QUOTA_DELETE, "DELETE FROM quota WHERE owner = ?1") \
 	X(STATEMENT_STEP_POLICY_READ, "SELECT partition, tag, memory, timeout_ms, refusal FROM step_policy WHERE job = ?1") \
 	X(STATEMENT_STEP_POLICY_PUT, "INSERT INTO step_policy VALUES (?1, ?2, ?3, ?4, ?5, ?6)") \
@@ -44,7 +45,7 @@ int catalog_partition_find(struct catalog *catalog, struct slice name, struct pa
 int catalog_partition_names(struct catalog *catalog, struct buffer *out);
 int catalog_partition_put(struct catalog *catalog, const struct partition *partition);
 
-/* Gives the owner's own limits, and those of EVERYONE for the other resources. */
+/* Gives the owner's own limits. A person has those of EVERYONE for the other resources. */
 int catalog_quota_of(struct catalog *catalog, struct slice owner, struct quota *ret_limits);
 /* Appends each owner that has a row, in order, and each with a NUL after it. */
 int catalog_quota_owners(struct catalog *catalog, struct buffer *out);

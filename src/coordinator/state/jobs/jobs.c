@@ -9,6 +9,7 @@
 #include "catalog/tables/problems.h"
 #include "catalog/tables/jobs/builds.h"
 #include "coordinator/state/jobs/conflicts.h"
+#include "coordinator/state/jobs/policy.h"
 #include "coordinator/state/jobs/job_arrays.h"
 #include "coordinator/state/jobs/job_files.h"
 #include "coordinator/state/projects/changes.h"
@@ -352,6 +353,11 @@ int job_check_run(const struct machine *machine, const struct definition *defini
 		                 job_type_name(job_declared_type(definition->job)), runs->id);
 	if (routes_check_hosts(machine, definition, error) != 0)
 		return ERR_CONFLICT;
+	/* A catalog that fails stops the node after this command. */
+	struct error refusal = {0};
+	policy_check_job(machine, definition, runs != NULL ? runs->definition->job : NULL, &refusal);
+	if (refusal.code != 0)
+		return error_set(error, refusal.code, "%s", refusal.text);
 	int code = job_default_args(definition, &args, &missing);
 	buffer_finish(&args);
 	if (code == 0)

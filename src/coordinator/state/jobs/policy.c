@@ -66,8 +66,9 @@ int apply_set_quota(struct machine *machine, const Log__SetQuota *change, struct
 	effect_add(machine, EFFECT_QUOTAS_CHANGED, 0);
 	if (change->remove)
 		return answer_removal(catalog_quota_delete(machine->catalog, owner), "quota of", owner, ret_answer);
-	int code = catalog_quota_change(machine->catalog, owner,
-	                                &(struct quota){{change->cpu, change->memory, change->gpus}});
+	const struct quota changes = {{change->cpu, change->memory, change->gpus},
+	                              change->max_priority != 0 ? change->max_priority : POLICY_KEEP};
+	int code = catalog_quota_change(machine->catalog, owner, &changes);
 	if (code == 0)
 		*ret_answer = answer_error(ERR_LIMIT, "a cluster can have at most %d quotas", QUOTAS_MAX);
 	return code < 0 ? code : 0;
@@ -147,7 +148,7 @@ static int apply_partition(struct catalog *catalog, struct demand *demand, struc
 
 static int check_quota(struct catalog *catalog, const struct demand *demand, struct error *refusal)
 {
-	const struct quota needed = job_needs_at_once(demand->settings, demand->memory), none = {{0}};
+	const struct quota needed = job_needs_at_once(demand->settings, demand->memory), none = {0};
 	struct quota limits = NO_QUOTA;
 	if (demand->before != NULL) {
 		const struct quota had = job_needs_at_once(demand->before, demand->before->memory);
@@ -171,6 +172,24 @@ int policy_apply(struct catalog *catalog, struct demand *demand, struct partitio
 	ret_partition->name[0] = '\0';
 	int code = apply_partition(catalog, demand, ret_partition, refusal);
 	return code != 0 || refusal->code != 0 ? code : check_quota(catalog, demand, refusal);
+}
+
+int policy_check_job(const struct machine *machine, const struct definition *definition,
+                     const struct job_settings *before, struct error *refusal)
+{
+	const struct job_settings *settings = definition->job;
+	char owner[OWNER_SIZE];
+	if (machine->version < FEATURE_TEAM_QUOTAS || settings->isolation.namespace.size == 0 ||
+	    settings->workflow.size != 0)
+		return 0;
+	const struct demand demand = {.owner = owner_of_namespace(settings->isolation.namespace, owner),
+	                              .settings = settings,
+	                              .memory = settings->memory,
+	                              .before = before};
+	int code = check_quota(machine->catalog, &demand, refusal);
+	if (refusal->code != 0)
+		error_prefix(refusal, "job %.*s is refused", SLICE_ARGS(definition->name));
+	return code;
 }
 
 static void write_settings(const struct personal_job *job, const struct partition *partition,

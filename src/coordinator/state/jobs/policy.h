@@ -33,4 +33,8 @@ int policy_settle_job(const struct machine *machine, const struct personal_job *
 /* Does the same for the job that was derived for an attempt of a person's step. */
 int policy_settle_step(struct catalog *catalog, const struct job_settings *job, struct step_policy *ret_policy);
 
+/* Checks the job against the quota of its namespace. `before` has the settings with which it runs, or is NULL. */
+int policy_check_job(const struct machine *machine, const struct definition *definition,
+                     const struct job_settings *before, struct error *refusal);
+
 #endif

@@ -40,18 +40,38 @@ void request_set_partition(const struct request *request)
 		request_propose(request, &command);
 }
 
+static int check_owner(struct slice owner, struct error *error)
+{
+	struct slice name = name_without_prefix(SLICE(OWNER_NAMESPACE), owner);
+	if (!owner_is_namespace(owner))
+		return slice_is(owner, EVERYONE) ? 0 : personal_check_owner(owner, error);
+	if (slice_is(name, NAMESPACE_DEFAULT))
+		return error_set(error, ERR_INVALID,
+		                 "the namespace default cannot have a quota, because the cluster's own jobs run there");
+	if (namespace_is_personal(name))
+		return error_set(error, ERR_INVALID,
+		                 "the namespace of a person has the quota of that person; give the Unix user instead");
+	return namespace_check(name, error);
+}
+
 void request_set_quota(const struct request *request)
 {
 	const Clusterd__Wire__SetQuota *body = request->message->set_quota;
 	struct error error;
 	Log__Entry command = ENTRY_SET_QUOTA(.owner = bytes_of(body->owner), .remove = body->remove, .cpu = body->cpu,
-	                                     .memory = body->memory, .gpus = body->gpus);
-	if (strcmp(body->owner, EVERYONE) != 0 && personal_check_owner(slice_of(body->owner), &error) != 0)
+	                                     .memory = body->memory, .gpus = body->gpus,
+	                                     .max_priority = body->max_priority);
+	bool is_namespace = owner_is_namespace(slice_of(body->owner));
+	if (check_owner(slice_of(body->owner), &error) != 0)
 		request_refuse(request, error.code, "%s", error.text);
 	else if (!is_within(body->cpu, 0, INT32_MAX) || !is_within(body->memory, 0, JOB_MEMORY_MAX) ||
 	         !is_within(body->gpus, 0, INT32_MAX))
 		request_refuse(request, ERR_INVALID, "a limit of a quota is negative or too large");
-	else
+	else if (body->max_priority != 0 &&
+	         (!is_namespace || !is_within(body->max_priority, NAMESPACE_PRIORITY, JOB_PRIORITY_MAX)))
+		request_refuse(request, ERR_INVALID, "only a namespace has a highest priority, which is from %d to %u",
+		               NAMESPACE_PRIORITY, JOB_PRIORITY_MAX);
+	else if (!is_namespace || request_supported(request, FEATURE_TEAM_QUOTAS, "the quota of a namespace"))
 		request_propose(request, &command);
 }
 
@@ -80,6 +100,10 @@ static int write_owner(struct node *node, const char *owner, struct json_writer 
 		write_amount(json, keys[resource][0], resource, limits.of[resource]);
 		write_amount(json, keys[resource][1], resource, used.of[resource]);
 	}
+	if (limits.max_priority == POLICY_NONE)
+		json_write_null(json, "max_priority");
+	else
+		json_write_int(json, "max_priority", limits.max_priority);
 	json_end_object(json);
 	return code;
 }
