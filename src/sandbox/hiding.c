@@ -110,6 +110,7 @@ static void arrange_mounts(struct isolated *isolated, const struct ssh_files *ss
 		if ((volumes[i] = open(request->volume_sources.all[i].data, O_PATH | O_DIRECTORY | O_CLOEXEC)) < 0)
 			fail(isolated, "open the volume", request->volume_sources.all[i].data);
 	}
+	temporary_mount(isolated);
 	for (size_t i = 0; i < request->hidden.count; i++)
 		hide(isolated, request->hidden.all[i].data);
 	if (request->is_trial)
@@ -246,6 +247,9 @@ void hiding_explain(struct isolated *isolated, struct start_report *report)
 	if (isolated->request.hiding == HIDING_NONE || (report->failure != EACCES && report->failure != ENOENT))
 		return;
 	const char *remedy = program[0] == '/' ? remedy_for(isolated, program) : NULL;
+	if (remedy == NULL && isolated->request.own_tmp.size != 0 && report->failure == ENOENT &&
+	    path_within(program, "/tmp"))
+		remedy = "its namespace has its own /tmp; move it, or add it to `files`";
 	if (remedy != NULL) {
 		snprintf(report->text, sizeof report->text, "could not be executed: %.100s: %s", program, remedy);
 	} else if (isolated->account.switches) { /* The program may be on the PATH, or name an interpreter. */

@@ -75,6 +75,11 @@ struct words account_start_capabilities(struct isolated *isolated);
 /* Runs the command as the account, without a sandbox. */
 _Noreturn void account_execute(struct isolated *isolated);
 
+/* ---- temporary.c ---- */
+
+/* Mounts the request's `own_tmp` and `own_shm`. The process must be in its new mount namespace. */
+void temporary_mount(struct isolated *isolated);
+
 /* ---- hiding.c ---- */
 
 /* The parent calls this, to allocate all that hiding_enter needs. */

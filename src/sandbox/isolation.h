@@ -100,9 +100,11 @@ struct isolation_request {
 	struct isolation_person person;
 	bool sandbox;
 	enum isolation_hiding hiding;
+	/* With `hiding`, these directories replace /tmp and /dev/shm unless they are empty; see temporary.c. */
+	struct slice own_tmp, own_shm;
 	bool is_trial; /* The process ends where it would execute the command. */
 	/* Not 0: the command runs beside the isolated command that has this process id, and in its sandbox. Only `user`,
-	 * `sandbox`, `cgroup`, `network`, the image, and `hiding` with its paths apply then. */
+	 * `sandbox`, `cgroup`, `network`, the image, and `hiding` with its paths and directories apply then. */
 	pid_t beside;
 	bool attended;        /* a user is waiting for it, and is told if it leaves processes in an image */
 	bool other_user;      /* `user` need not be that command's, so `dropped_capabilities` applies too */

@@ -12,7 +12,8 @@ static const size_t texts[] = {
 	AT(user),         AT(cgroup),        AT(program),       AT(search),          AT(image),
 	AT(templates),    AT(node_address),  AT(node_dns),      AT(tasks_directory), AT(runtime.program),
 	AT(root_changes), AT(host_name),     AT(hosts),         AT(directory),       AT(outputs),
-	AT(person.node),  AT(person.output), AT(person.errors), AT(person.runner)};
+	AT(person.node),  AT(person.output), AT(person.errors), AT(person.runner),   AT(own_tmp),
+	AT(own_shm)};
 static const size_t lists[] = {AT(read_only),        AT(writable),       AT(hidden),         AT(allowed_read_only),
                                AT(allowed_writable), AT(allowed_users),  AT(volume_sources), AT(volume_targets),
                                AT(template_paths),   AT(template_files), AT(mount_sources),  AT(mount_targets),

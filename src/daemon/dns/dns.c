@@ -11,6 +11,7 @@
 #include "daemon/transport/resolver.h"
 #include "membership/message.h"
 #include "net/dns_server.h"
+#include "records/namespace.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -66,12 +67,20 @@ struct service_entry {
 	UT_hash_handle hh;
 };
 
+/* A server for the tasks of one namespace, in which it looks up the names without one. */
+struct listener {
+	struct dns *dns;
+	char namespace[NAMESPACE_MAX + 1]; /* It is empty for `default`. */
+	struct dns_server *server;
+	struct listener *next;
+};
+
 struct dns {
 	struct loop *loop;
 	struct node *node;
-	struct dns_server *server;      /* NULL without --dns */
-	struct dns_server *task_server; /* NULL until a task needs it */
-	struct resolver *resolver;      /* for nodes that advertise a host name */
+	struct listener main;       /* Its server is NULL without --dns. */
+	struct listener *for_tasks; /* A namespace has one once a task needs it. */
+	struct resolver *resolver;  /* for nodes that advertise a host name */
 	struct loop_timer *timer;
 	struct service_entry *services;
 	uint32_t last_stream;
@@ -374,8 +383,11 @@ static struct service_entry *find_service(struct dns *dns, const struct dns_name
 
 static void on_query(void *context, struct dns_query *query, const char *text, int type)
 {
-	struct dns *dns = context;
+	const struct listener *listener = context;
+	struct dns *dns = listener->dns;
 	struct dns_name name = dns_name_parse(text);
+	if (name.namespace.size == 0)
+		name.namespace = slice_of(listener->namespace);
 	if (name.kind == DNS_NAME_ADDRESS)
 		dns_query_add_address(query, &name.address);
 	if (name.kind < DNS_NAME_JOB) {
@@ -394,7 +406,10 @@ int dns_create(struct loop *loop, struct node *node, struct resolver *resolver, 
                struct dns **ret_dns, struct error *error)
 {
 	struct dns *dns = mem_zero(sizeof *dns);
-	int code = address != NULL ? dns_server_create(loop, address, DNS_ZONE, on_query, dns, &dns->server, error) : 0;
+	struct listener *main = &dns->main;
+	main->dns = dns;
+	int code = address != NULL ? dns_server_create(loop, address, DNS_ZONE, on_query, main, &main->server, error)
+	                           : 0;
 	if (code != 0) {
 		mem_free(dns);
 		return code;
@@ -424,24 +439,36 @@ void dns_destroy(struct dns *dns)
 	}
 	resolver_forget(dns->resolver, wake, dns);
 	loop_timer_destroy(dns->timer);
-	if (dns->server != NULL)
-		dns_server_destroy(dns->server);
-	if (dns->task_server != NULL)
-		dns_server_destroy(dns->task_server);
+	dns_server_destroy(dns->main.server);
+	for (struct listener *listener; (listener = dns->for_tasks) != NULL; mem_free(listener)) {
+		dns->for_tasks = listener->next;
+		dns_server_destroy(listener->server);
+	}
 	mem_free(dns);
 }
 
 const char *dns_address(const struct dns *dns)
 {
-	return dns->server != NULL ? dns_server_address(dns->server) : NULL;
+	return dns->main.server != NULL ? dns_server_address(dns->main.server) : NULL;
 }
 
-int dns_open_for_tasks(struct dns *dns, const char *address, struct error *error)
+int dns_open_for_tasks(struct dns *dns, struct slice namespace, const char *address, struct error *error)
 {
-	return dns_server_create(dns->loop, address, DNS_ZONE, on_query, dns, &dns->task_server, error);
+	struct listener *listener = mem_alloc(sizeof *listener);
+	*listener = (struct listener){.dns = dns, .next = dns->for_tasks};
+	snprintf(listener->namespace, sizeof listener->namespace, "%.*s", SLICE_ARGS(namespace));
+	int code = dns_server_create(dns->loop, address, DNS_ZONE, on_query, listener, &listener->server, error);
+	if (code == 0)
+		dns->for_tasks = listener;
+	else
+		mem_free(listener);
+	return code;
 }
 
-const char *dns_task_address(const struct dns *dns)
+const char *dns_task_address(const struct dns *dns, struct slice namespace)
 {
-	return dns->task_server != NULL ? dns_server_address(dns->task_server) : NULL;
+	const struct listener *listener = dns->for_tasks;
+	while (listener != NULL && !slice_is(namespace, listener->namespace))
+		listener = listener->next;
+	return listener != NULL ? dns_server_address(listener->server) : NULL;
 }

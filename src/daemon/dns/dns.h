@@ -15,9 +15,10 @@ int dns_create(struct loop *loop, struct node *node, struct resolver *resolver, 
                struct dns **ret_dns, struct error *error);
 void dns_destroy(struct dns *dns);              /* NULL is allowed */
 const char *dns_address(const struct dns *dns); /* NULL if it was created with a NULL address */
-/* Listens on a second address, with the same answers. It must not have succeeded before. */
-int dns_open_for_tasks(struct dns *dns, const char *address, struct error *error);
-const char *dns_task_address(const struct dns *dns); /* NULL before that */
+/* Listens on a further address, where a name without a namespace is one of `namespace`, which is empty for `default`. It
+ * must not have succeeded for that namespace before. */
+int dns_open_for_tasks(struct dns *dns, struct slice namespace, const char *address, struct error *error);
+const char *dns_task_address(const struct dns *dns, struct slice namespace); /* NULL before that */
 /* Takes a response for DNS_CONNECTION. It does not call the node. `dns` may be NULL. */
 void dns_answered(struct dns *dns, uint32_t stream, const Clusterd__Wire__Response *response, struct slice payload);
 

@@ -2,15 +2,19 @@
 #include "daemon/services/node_isolation.h"
 
 #include "base/memory.h"
+#include "coordinator/limit_value.h"
 #include "daemon/services/volume_service.h"
 #include "executor/tasks/volume_files.h"
 #include "net/secret_file.h"
 #include "os/file.h"
 #include "records/root_daemon.h"
+#include "sandbox/words.h"
 
 #include <fcntl.h>
+#include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -117,6 +121,14 @@ void node_isolation_create_hidden(const struct config *config)
 	mem_free(directory);
 }
 
+/* Several nodes may share a machine, so the name depends on the data directory. */
+static struct slice shm_parent(const char *data, struct arena *arena)
+{
+	char real[PATH_MAX];
+	uint64_t hash = limit_hash(0, slice_of(realpath(data, real) != NULL ? real : data));
+	return slice_of(text_format(arena, "/dev/shm/clusterd-%016" PRIx64, hash));
+}
+
 struct isolation_policy node_isolation_policy(const struct config *config, struct arena *arena)
 {
 	char *own_secret = config->secret_file == NULL ? secret_file_own() : NULL;
@@ -154,6 +166,8 @@ struct isolation_policy node_isolation_policy(const struct config *config, struc
 		.writable = values_of(&config->sandbox_writable, arena),
 		.hidden = {hidden, count},
 		.unrecorded_hidden = unrecorded_hidden,
+		.tmp_parent = slice_of(text_format(arena, "%s/namespace-tmp", absolute(config->data_dir, arena).data)),
+		.shm_parent = shm_parent(config->data_dir, arena),
 		.image_root = config->sandbox_image_root,
 		.runtime = node_isolation_runtime(config),
 		.dns = slice_of(config->dns != NULL ? config->dns : ""),

@@ -2,6 +2,7 @@
 #include "executor/calls/isolation_policy.h"
 
 #include "process/unix_user.h"
+#include "sandbox/words.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -181,6 +182,19 @@ static struct isolation_paths hidden_from(const struct isolation_policy *policy,
 	               : policy->hidden;
 }
 
+void isolation_choose_temporary(const struct isolation_policy *policy, const struct isolation_settings *settings,
+                                struct arena *arena, struct isolation_request *request)
+{
+	if (settings->namespace.size == 0 || settings->is_of_person || policy->tmp_parent.size == 0)
+		return;
+	request->own_tmp = slice_of(
+		text_format(arena, "%s/%.*s", policy->tmp_parent.data, SLICE_ARGS(settings->namespace)));
+	request->own_shm = slice_of(
+		text_format(arena, "%s/%.*s", policy->shm_parent.data, SLICE_ARGS(settings->namespace)));
+	request->read_only = (struct isolation_paths){settings->read_only, settings->read_only_count};
+	request->writable = (struct isolation_paths){settings->writable, settings->writable_count};
+}
+
 int isolation_choose(const struct isolation_policy *policy, const struct isolation_settings *settings,
                      struct arena *arena, struct isolation_request *ret_request, struct error *error)
 {
@@ -210,8 +224,10 @@ int isolation_choose(const struct isolation_policy *policy, const struct isolati
 		bool has_work_user = hiding == HIDING_ALL && settings->user.size == 0 && geteuid() == 0;
 		*ret_request = (struct isolation_request){.user = has_work_user ? default_user(policy) : settings->user,
 		                                          .hiding = hiding};
-		if (hiding != HIDING_NONE)
+		if (hiding != HIDING_NONE) {
 			ret_request->hidden = policy->hidden;
+			isolation_choose_temporary(policy, settings, arena, ret_request);
+		}
 		return 0;
 	}
 	*ret_request = (struct isolation_request){

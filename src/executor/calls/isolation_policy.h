@@ -26,8 +26,10 @@ struct isolation_policy {
 	struct isolation_paths writable;
 	struct isolation_paths hidden;
 	size_t unrecorded_hidden; /* Work without a recorded registrar has only this many of the paths hidden. */
-	struct images *images;    /* NULL: work with an image is refused */
-	bool image_root;          /* with `strict`, an image may still run as any user */
+	/* These directories have a /tmp and a /dev/shm for each namespace, under its name. */
+	struct slice tmp_parent, shm_parent;
+	struct images *images; /* NULL: work with an image is refused */
+	bool image_root;       /* with `strict`, an image may still run as any user */
 	struct isolation_runtime runtime;
 	struct slice dns; /* a task with its own network can reach this address and these ports of the node */
 	uint16_t port_low;
@@ -50,7 +52,10 @@ bool isolation_applies(const struct isolation_policy *policy, const struct isola
  * ERR_DENIED: the policy forbids them. */
 int isolation_choose(const struct isolation_policy *policy, const struct isolation_settings *settings,
                      struct arena *arena, struct isolation_request *ret_request, struct error *error);
-/* The same for a step; `ret_request` is untouched unless isolation applies. A step that has files starts in its own
+/* Gives a request with `hiding` the /tmp and /dev/shm of its namespace, unless that is `default` or a person's. */
+void isolation_choose_temporary(const struct isolation_policy *policy, const struct isolation_settings *settings,
+                                struct arena *arena, struct isolation_request *request);
+/* This is isolation_choose for a step; `ret_request` is untouched unless isolation applies. A step that has files starts in its own
  * directory, even if its image names another. ERR_DENIED. */
 int isolation_choose_step(const struct isolation_policy *policy, const struct isolation_settings *settings,
                           bool has_files, struct arena *arena, struct isolation_request **ret_request,

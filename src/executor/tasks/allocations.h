@@ -42,7 +42,6 @@ struct allocations_options {
 	const char *node_name;        /* CLUSTERD_NODE */
 	bool has_gpus;                /* The node declares some, so CUDA_VISIBLE_DEVICES is empty by default. */
 	const char *address;          /* CLUSTERD_ADDRESS: where the local node listens */
-	const char *dns_address;      /* in CLUSTERD_DNS; see allocations_set_dns */
 	uint16_t http_port;           /* in CLUSTERD_URL; see allocations_set_http */
 	const char *socket;           /* CLUSTERD_SOCKET: its Unix socket */
 	struct file_store store;      /* for File values and large attachments */
@@ -79,8 +78,10 @@ void allocations_watch_tokens(struct allocations *allocations, allocations_token
 /* `port` is asked for the loopback port in CLUSTERD_URL whenever a task that gets it starts. */
 typedef int allocations_http_port(void *context, uint16_t *ret_port, struct error *error);
 void allocations_set_http(struct allocations *allocations, allocations_http_port *port, void *context);
-/* `address` is asked whenever a task starts whose `env` sets CLUSTERD_DNS to "node". The text must stay valid. */
-typedef int allocations_dns_address(void *context, const char **ret_address, struct error *error);
+/* `address` is asked whenever a task starts whose `env` sets CLUSTERD_DNS to "node". The namespace is empty for
+ * `default`. The text must stay valid. */
+typedef int allocations_dns_address(void *context, struct slice namespace, const char **ret_address,
+                                    struct error *error);
 void allocations_set_dns(struct allocations *allocations, allocations_dns_address *address, void *context);
 /* Everything goes on running. */
 void allocations_destroy(struct allocations *allocations);

@@ -343,6 +343,7 @@ struct task {
 	bool secrets_lost;                 /* they could not be decrypted after a restart */
 	Clusterd__Wire__PersonalInput *personal; /* A personal task keeps its directory, umask and environment here. */
 	const char *token;                 /* NULL: it has none */
+	const char *dns_address;           /* This is the value of CLUSTERD_DNS, if the task has asked for one. */
 	msec deadline;                     /* as for allocations_start, while the order is held */
 	enum task_state state;
 	/* A value that is set here goes out with each report. task_reports.c fills in those that it derives from other members. */

@@ -129,8 +129,8 @@ const char **task_environment(const struct task *task, const char *home, struct 
 	task_ids_set_variables(order, &variables);
 	for (uint32_t i = 0; i < order->n_env; i++)
 		variables_set(&variables, to_slice(order->env[i]->name), to_slice(order->env[i]->value));
-	if (options->dns_address != NULL && task_asks_for_dns(order))
-		variables_set(&variables, SLICE("CLUSTERD_DNS"), slice_of(options->dns_address));
+	if (task->dns_address != NULL)
+		variables_set(&variables, SLICE("CLUSTERD_DNS"), slice_of(task->dns_address));
 	return variables.list;
 }
 

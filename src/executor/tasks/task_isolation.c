@@ -188,6 +188,7 @@ struct isolation_settings task_isolation_settings(const Clusterd__Wire__TaskOrde
 		.trusted = order->trusted,
 		.is_of_person = namespace_is_personal(name_prefix(to_slice(order->job_name))),
 		.user = to_slice(packed->user),
+		.namespace = name_namespace(to_slice(order->job_name)),
 		.sandbox = (enum sandbox_setting)packed->sandbox,
 		.read_only = slices_of(packed->read_only, packed->n_read_only, arena),
 		.writable = slices_of(packed->writable, packed->n_writable, arena),
@@ -262,7 +263,8 @@ int task_isolation_plan(struct task *task, struct error *error)
 		code = error_set(error, ERR_INVALID,
 		                 "CLUSTERD_DNS needs the host's network; remove `network` and `to`");
 	else if (code == 0 && task_asks_for_dns(order))
-		code = allocations->ask_dns_address(allocations->dns_context, &allocations->options.dns_address, error);
+		code = allocations->ask_dns_address(allocations->dns_context, settings.namespace, &task->dns_address,
+		                                    error);
 	if (code != 0)
 		return code;
 	if (order->approved || !isolation_applies(policy, &settings))
@@ -277,6 +279,7 @@ int task_isolation_plan(struct task *task, struct error *error)
 	                 0;
 	task->record.sandbox = request.sandbox;
 	task->record.hiding = request.hiding;
+	task->record.has_own_tmp = request.own_tmp.size != 0;
 	task->record.image = to_bytes(request.image);
 	task->record.image_directory = !has_files || slice_is(to_slice(order->argv[0]), IMAGE_ENTRY_POINT) ||
 	                               order->isolation->image_directory || order->isolation->directory.len != 0;
@@ -378,6 +381,10 @@ static struct isolation_request request_beside(const struct task *task, struct a
 	if (request.hiding == HIDING_NONE)
 		return request;
 	request.hidden = task->allocations->options.isolation.hidden;
+	if (task->record.has_own_tmp) {
+		const struct isolation_settings settings = task_isolation_settings(task->order, arena);
+		isolation_choose_temporary(&task->allocations->options.isolation, &settings, arena, &request);
+	}
 	request.program = to_slice(task->order->program->path);
 	task_volumes_describe(task, &request, arena);
 	task_prepare_describe(task, &request, arena);

@@ -125,7 +125,9 @@ has "a dry run finds the results of its namespace" "$(as staging run dry.flow --
 echo 'import File process Sort(f: File) -> File { exec = ["sort", f]  stdout = file  output = "o" } workflow Sorted(f: File) -> File { Sort(f) }' >sort.flow
 has "and needs no upload of its inputs" "$(as staging run sort.flow dry.flow --dry-run && echo passes)" passes
 mkdir app && echo 'import clusterd; w = clusterd.Worker(); w.task(name="One")(lambda: 1); w.run()' >app/w.py
-deploy=(deploy --name app --workflows Mail --token-env TOKEN --env "PYTHONPATH=$here/../../../sdk/python" -- python3 -B w.py)
+# The checkout may lie in /tmp, and the namespace has its own.
+cp -r "$here/../../../sdk/python" sdk && cp -r "$(python3 -c 'import msgspec; print(msgspec.__path__[0])')" sdk/
+deploy=(deploy --name app --workflows Mail --token-env TOKEN --env "PYTHONPATH=$work/sdk" -- python3 -B w.py)
 has "a deployment creates its app token" "$(cd app && of apps "${deploy[@]}")" "created the token"
 same "once" "$(cd app && of apps "${deploy[@]}" | grep -c "created the token")" 0
 of apps token create apps --role write >apps.token

@@ -122,6 +122,21 @@ int catalog_project_service_exited(struct catalog *catalog, struct slice job_nam
 	return STATEMENT_RUN(catalog, STATEMENT_PROJECT_SERVICE_EXITED, sql_name(job_name), sql_number(job));
 }
 
+int catalog_project_targets(struct catalog *catalog, bool (*each)(void *context, const struct project_service *row),
+                            void *context)
+{
+	sqlite3_stmt *row;
+	int result = STATEMENT_BIND(catalog, STATEMENT_PROJECT_TARGETS, &row, sql_number(0));
+	if (result != 0)
+		return result;
+	while ((result = statement_row(catalog, row)) == 1 &&
+	       each(context, &(struct project_service){.job_name = column_text(row, 0),
+	                                               .target = (uint32_t)column_number(row, 1),
+	                                               .version = (uint32_t)column_number(row, 2)}))
+		continue;
+	return end(row, result);
+}
+
 int catalog_project_next_waiting(struct catalog *catalog, struct arena *arena, struct slice *name)
 {
 	sqlite3_stmt *row;

@@ -1,6 +1,7 @@
 /* See conflicts.h. */
 #include "coordinator/state/jobs/conflicts.h"
 
+#include "catalog/tables/jobs/projects.h"
 #include "catalog/tables/jobs/services.h"
 #include "coordinator/state/internal.h"
 #include "overlay/names.h"
@@ -85,22 +86,68 @@ static bool hosts_overlap(struct slice one, struct slice other)
 	return overlap;
 }
 
+/* `job` may be NULL. */
+static bool has_host(const struct definition *job, struct slice host)
+{
+	for (uint32_t i = 0; job != NULL && job->kind == DEFINITION_JOB && i < job->job->route_count; i++) {
+		if (hosts_overlap(host, job->job->routes[i].host))
+			return true;
+	}
+	return false;
+}
+
+static bool has_route_for(const struct definition *job, struct slice host)
+{
+	for (uint32_t i = 0; i < job->job->route_count; i++) {
+		if (slice_equal(host, job->job->routes[i].host))
+			return true;
+	}
+	return false;
+}
+
+struct host_search {
+	const struct machine *machine;
+	struct slice job, host;
+	bool is_taken;
+};
+
+/* `start` runs the last version of a service, and `up` the newest. */
+static bool search_project(void *context, const struct project_service *service)
+{
+	struct host_search *search = context;
+	const struct registry *registry = search->machine->registry;
+	search->is_taken = !names_share_namespace(service->job_name, search->job) &&
+	                   (has_host(registry_find(registry, service->job_name, service->target), search->host) ||
+	                    has_host(registry_find(registry, service->job_name, service->version), search->host));
+	return !search->is_taken;
+}
+
+static bool is_taken(const struct machine *machine, struct slice name, struct slice host)
+{
+	struct host_search search = {machine, name, host, false};
+	for (const struct job *job = machine_jobs(machine); job != NULL; job = job->hh.next) {
+		if (job->state != JOB_STOPPING && !names_share_namespace(job->definition->name, name) &&
+		    has_host(job->definition, host))
+			return true;
+	}
+	/* Release 0.11 let a job take the host of a stopped project. That job can still be updated. */
+	const struct job *running = machine_job_named(machine, name);
+	if (machine->version < FEATURE_KEPT_HOSTS || (running != NULL && has_route_for(running->definition, host)))
+		return false;
+	/* A catalog that fails stops the node after this command. */
+	catalog_project_targets(machine->catalog, search_project, &search);
+	return search.is_taken;
+}
+
 int routes_check_hosts(const struct machine *machine, const struct definition *definition, struct error *error)
 {
-	const struct job_settings *own = definition->job;
-	for (const struct job *job = own->route_count > 0 ? machine_jobs(machine) : NULL; job != NULL;
-	     job = job->hh.next) {
-		const struct job_settings *other = job->definition->job;
-		if (job->state == JOB_STOPPING || names_share_namespace(job->definition->name, definition->name))
-			continue;
-		for (uint32_t i = 0; i < own->route_count * other->route_count; i++) {
-			struct slice host = own->routes[i / other->route_count].host;
-			if (hosts_overlap(host, other->routes[i % other->route_count].host))
-				return error_set(error, ERR_CONFLICT,
-				                 "the host %.*s of job %.*s overlaps a route of another namespace; "
-				                 "choose another host",
-				                 SLICE_ARGS(host), SLICE_ARGS(definition->name));
-		}
+	for (uint32_t i = 0; i < definition->job->route_count; i++) {
+		struct slice host = definition->job->routes[i].host;
+		if (is_taken(machine, definition->name, host))
+			return error_set(error, ERR_CONFLICT,
+			                 "the host %.*s of job %.*s overlaps a route of another namespace; "
+			                 "choose another host",
+			                 SLICE_ARGS(host), SLICE_ARGS(definition->name));
 	}
 	return 0;
 }

@@ -1,0 +1,114 @@
+#!/bin/bash
+# Namespaces share a node, but not its temporary files, its DNS answers or the hosts of routes. A quota limits a namespace,
+# and its priorities stop no work of another.
+#   namespace_sharing.sh CLUSTERD CLUSTERCTL [root]
+# shellcheck disable=SC2016,SC2034,SC2154 # commands for the tasks; variables of the sourced file
+CLUSTERCTL=$2 mode=${3:-unprivileged}
+export TMPDIR=/tmp # The node's files then lie in the directory that a namespace replaces.
+# shellcheck source=/dev/null
+. "$(dirname "$0")/../lib/node.sh"
+skip() { echo "skipped: $1" && exit 77; }
+as_daemon=() options=()
+[ "$mode" != root ] || [ "$(id -u)" = 0 ] || skip "only root can start a root daemon"
+[ "$mode" = root ] || [ "$(id -u)" != 0 ] || as_daemon=(setpriv --reuid daemon --regid daemon --clear-groups)
+[ "$mode" != root ] || options=(--sandbox-user nobody)
+"${as_daemon[@]}" unshare -Um true 2>/dev/null || skip "there are no user namespaces"
+
+umask 022
+cd "$work" && chmod 755 . && mkdir bin && cp "$1" "$2" bin/ || exit 1
+[ ${#as_daemon[@]} = 0 ] || chown -R daemon: "$work"
+mark=mark-${work##*/}
+remove_marks() {
+	rm -f "/tmp/$mark" "/dev/shm/$mark"
+	for found in /dev/shm/clusterd-*/staging/"$mark"; do [ ! -e "$found" ] || rm -rf "${found%/staging/*}"; done
+}
+trap 'remove_marks; cleanup' EXIT
+start_node() {
+	PATH=$work/bin:/usr/bin:/bin "${as_daemon[@]}" bin/clusterd --data-dir "$data" --listen 127.0.0.1:0 --http off --name test \
+		--offer-cpus 2 --offer-memory 1G "${options[@]}" >>node.log 2>&1 &
+	node=$!
+	ctl status --wait >/dev/null || fail "the node does not get ready"
+}
+of() { ctl --namespace "$1" "${@:2}" 2>&1 </dev/null; }
+value() { of "$1" sql "$2" | tail -n +2 | xargs; }
+is() { [ "$(value "$1" "$2")" = "$3" ]; }
+# step NAMESPACE SETTINGS CODE: prints the output or the error of shell code that runs as a step.
+step() {
+	printf 'process S(code: Text) -> Text { exec = ["sh", "-c", code] stdout = text retries = 0 %s }
+		workflow Main(code: Text) -> Text { S(code) }\n' "$2" >step.flow
+	of "$1" run step.flow "$3" | sed '/^clusterctl: warning: /d; /^namespace: /d; s/^"//; s/"$//'
+}
+run() { echo "$2" >job.flow && of "$1" job run job.flow; }
+beside() {
+	local task
+	task=$(value "$1" "SELECT max(a.id) FROM allocation AS a JOIN job AS j ON j.id = a.job WHERE name = 'db'")
+	of "$1" allocation exec "$task" -- sh -c "$2" | sed '/^namespace: /d'
+}
+start_node
+
+# ---- Temporary files ----
+read_marks="echo \$(cat /tmp/$mark /dev/shm/$mark 2>/dev/null)."
+for name in default staging; do
+	run $name 'job db { type = service  cpu = 0.5  ports = ["sql"]  volumes = {data: "data"}  env = {CLUSTERD_DNS: "node"}
+		stop_grace = 0s  update = {min_healthy: 0s, drain: 0s}
+		script = "echo '$name' | tee /tmp/'"$mark"' /dev/shm/'"$mark"' $(realpath data)/rows $PWD/own; exec sleep 600" }' >out || fail "db is refused: $(cat out)"
+	has_written() { of "$name" job logs db | grep -qx "$name"; }
+	until_true "the database of $name runs" has_written
+done
+same "default has the node's temporary files" "$(cat "/tmp/$mark" "/dev/shm/$mark" | xargs)" "default default"
+same "a step has those of the tasks of its namespace" "$(step staging '' "$read_marks")" "staging staging."
+same "as has one with resources" "$(step staging 'cpu = 0.1' "$read_marks")" "staging staging."
+same "and a command beside a task" "$(beside staging "$read_marks")" "staging staging."
+same "another namespace has none" "$(step other '' "$read_marks")" .
+same "trusted work has the node's" "$(step staging 'trusted = true' "$read_marks")" "default default."
+same "the working directory and the volume stay" "$(beside staging 'echo $(cat "$PWD/own" "$(realpath data)/rows")')" "staging staging"
+same "the node's files stay hidden" "$(step other '' "cat $data/token $data/namespace-tmp/staging/$mark 2>/dev/null; echo .")" .
+printf 'process P() -> () { exec = ["/tmp/%s"] retries = 0 } workflow Lost() -> () { P() }' "$mark" >lost.flow
+has "a program in the node's /tmp explains itself" "$(of other run lost.flow)" "its namespace has its own /tmp"
+
+# ---- DNS ----
+port_of() { beside "$1" 'dig +short @${CLUSTERD_DNS%:*} -p ${CLUSTERD_DNS##*:} _sql._tcp.'"$2"'.service.clusterd SRV' | cut -d ' ' -f 3; }
+until_true "both databases have endpoints" is '' "SELECT count(*) FROM endpoint" 2
+own=$(value staging "SELECT port FROM endpoint") production=$(value default "SELECT port FROM endpoint")
+same "a name is one of the task's namespace" "$(port_of staging db) $(port_of default db)" "$own $production"
+same "unless it has another" "$(port_of staging db.default)" "$production"
+stop_node
+start_node
+until_true "the tasks are adopted" eval '[ "$(port_of staging db)" = "$own" ]'
+same "and keep their temporary files" "$(beside staging "$read_marks")" "staging staging."
+[ "$mode" != root ] || { finish && exit; } # The rest does not depend on the daemon's user.
+
+# ---- Quotas and priorities ----
+tests() { run staging "job tests { count = 4  priority = 100  stop_grace = 0s  exec = [\"sleep\", \"600\"]  $1 }"; }
+waits_for() { of staging job status tests | grep -q "$1"; }
+of default quota set --everyone --memory 1M --cpu 0.1 || fail "the quota of everyone is refused"
+of default quota set namespace:staging --cpu 1 || fail "the quota of a namespace is refused"
+has "a job that can never fit is refused" "$(tests 'cpu = 2')" "the quota of namespace:staging is 1 CPU"
+tests 'cpu = 0.5' >out || fail "the quota of everyone applies to a namespace: $(cat out)"
+until_true "a task over the quota waits" waits_for "quota: namespace:staging may reserve 1 CPU"
+has "the list has its use" "$(of default quota list -o jsonl)" '"owner":"namespace:staging","cpu":1,"reserved_cpu":1,"memory":null'
+has "default has no quota" "$(of default quota set namespace:default --cpu 1)" "cannot have a quota"
+has "a person has no highest priority" "$(of default quota set ann --max-priority 60)" "only a namespace"
+ctl --namespace other token create other --role read >other.token
+same "a confined token sees the quota of no other namespace" \
+	"$("$CLUSTERCTL" --address "$(head -n 1 "$data/endpoint")" --token-file other.token sql "SELECT owner FROM quota" | tail -n +2)" '*'
+of default quota delete namespace:staging
+until_true "without it, the job preempts its own namespace" is staging "SELECT running FROM job WHERE name = 'tests'" 3
+database="SELECT count(*) FROM allocation WHERE id = 1 AND state = 'running' AND NOT stopping"
+same "but not default" "$(value default "$database")" 1
+of default quota set namespace:staging --max-priority 60
+until_true "unless the administrator allows it" is default "$database" 0
+of staging job stop tests >/dev/null
+
+# ---- Hosts ----
+site() { echo "job site { type = service  ports = [\"http\"]  exec = [\"sleep\", \"600\"]  stop_grace = 0s
+	update = {min_healthy: 0s, drain: 0s}  route = {port: \"http\", host: \"$1\"} }"; }
+mkdir shop && site shop.test >shop/site.flow
+of default apply --project shop shop >out || fail "the project is refused: $(cat out)"
+of default job stop site >/dev/null
+until_true "the project stops" is default "SELECT count(*) FROM job WHERE name = 'site' AND finished_ms IS NULL" 0
+has "a stopped project keeps its host" "$(run staging "$(site '*.test')")" "overlaps a route of another namespace"
+site new.test >shop/site.flow
+of default apply --project shop shop >out || fail "the project does not start again: $(cat out)"
+run staging "$(site shop.test)" >out || fail "a host that the project has given up stays taken: $(cat out)"
+finish
