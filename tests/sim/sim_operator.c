@@ -271,8 +271,8 @@ static bool may_refuse(const struct order *order, int code)
 		return false;
 	case ACTION_LIMIT:
 		return code == ERR_NOT_FOUND && order->number == 0;
-	case ACTION_FORK:
-		return code == ERR_CONFLICT && (order->number != 0 || order->dice % 5 == 0);
+	case ACTION_FORK: /* Only a forced fork from the beginning, without `once`, is always accepted. */
+		return code == ERR_CONFLICT && (order->number != 0 || order->dice % 2 != 0 || order->dice % 5 == 0);
 	default:
 		return code == ERR_CONFLICT;
 	}
