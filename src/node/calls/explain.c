@@ -78,7 +78,7 @@ static void explain_limit_by(const struct process_settings *settings, struct buf
 static const char *explain_hold(const struct call *call, struct buffer *message)
 {
 	buffer_append_string(message, code_call_awaits_answer(call) || code_run_is_unwanted(call)
-	                                      ? "waiting for the function to handle its cancellation"
+	                                      ? "waiting for the function to handle an event or its cancellation"
 	                                      : "waiting for cancelled steps to stop before the cleanup begins");
 	return "stopping";
 }
