@@ -189,20 +189,24 @@ static void merge_suspect(struct gossip *gossip, uint16_t slot, const struct gos
 	}
 }
 
-/* What an exchange says may be old: who was given up elsewhere and is fine here is looked at again. */
+/* Another node's verdict may date from a partition that has healed, so it never ends a member that is live here. In a datagram it
+ * counts as a suspicion, which the member can refute in its answer to the probe. An exchange may be much older, and only causes
+ * the probe. */
 static void merge_failed(struct gossip *gossip, const struct hearing *hearing, uint16_t slot,
                          const struct gossip_update *update)
 {
 	struct record *record = record_of(gossip, slot);
 	if (update->incarnation < record->incarnation)
 		return;
-	if (hearing->stream && is_live_state(record->state)) {
-		doubt(gossip, slot);
+	if (!is_live_state(record->state)) {
+		record->incarnation = update->incarnation;
 		return;
 	}
-	record->incarnation = update->incarnation;
-	if (is_live_state(record->state))
-		depart(gossip, slot, GOSSIP_FAILED, gossip->now, update->from);
+	bool is_news = record->state == GOSSIP_ALIVE;
+	if (!hearing->stream)
+		merge_suspect(gossip, slot, update);
+	if (hearing->stream || is_news)
+		doubt(gossip, slot);
 }
 
 void merge(struct gossip *gossip, const struct hearing *hearing, const struct gossip_update *update)

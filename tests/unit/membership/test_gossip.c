@@ -206,6 +206,33 @@ static void a_killed_node_has_failed_for_all_in_under_two_seconds_once(void **st
 	assert_int_equal(fixture.nodes[1].kinds[GOSSIP_HAS_FAILED], 1);
 }
 
+static void cut_in_halves(bool is_cut)
+{
+	for (uint64_t one = 1; one <= 3; one++)
+		for (uint64_t other = 4; other <= 6; other++)
+			fixture.cut[one][other] = fixture.cut[other][one] = is_cut;
+}
+
+/* For some of these durations, each half still spreads its verdicts on the other when they meet again. */
+static void no_neighbour_fails_when_a_partition_heals(void **state)
+{
+	for (msec duration = 1000; duration <= 12000; duration += 250) {
+		fixture_cluster(&fixture, 6);
+		cut_in_halves(true);
+		fixture_run(&fixture, duration);
+		cut_in_halves(false);
+		fixture_run(&fixture, 30000);
+		for (uint64_t id = 1; id <= 6; id++) {
+			for (uint64_t other = 1; other <= 6; other++) {
+				assert_int_equal(fixture_state(&fixture, id, other), GOSSIP_ALIVE);
+				assert_false((id <= 3) == (other <= 3) && fixture.nodes[id].saw_fail[other]);
+			}
+		}
+		teardown(state);
+		setup(state);
+	}
+}
+
 static void a_restarted_node_is_live_again_at_once_as_one_entry(void **state)
 {
 	struct gossip_statistics statistics;
@@ -590,6 +617,7 @@ int main(void)
 		TEST(a_node_without_cluster_adopts_nothing_and_says_what_it_heard),
 		TEST(founders_know_one_another_before_and_after_they_have_a_cluster),
 		TEST(a_killed_node_has_failed_for_all_in_under_two_seconds_once),
+		TEST(no_neighbour_fails_when_a_partition_heals),
 		TEST(a_restarted_node_is_live_again_at_once_as_one_entry),
 		TEST(a_restart_that_nobody_noticed_is_a_join_of_the_new_generation),
 		TEST(an_older_generation_never_takes_the_place_of_a_newer_one),

@@ -476,13 +476,30 @@ static void a_higher_incarnation_refutes_and_a_lower_one_does_not(void **state)
 	assert_int_equal(member(5).state, GOSSIP_ALIVE);
 }
 
+static void a_verdict_of_others_is_a_suspicion_that_the_member_is_asked_to_refute(void **state)
+{
+	(void)state;
+	create(10);
+	struct gossip_update update = {.id = 5, .generation = 1, .state = GOSSIP_FAILED, .from = 2};
+	hear_update(2, update);
+	assert_non_null(sent(GOSSIP_PING));
+	assert_int_equal(sent(GOSSIP_PING)->target, 5);
+	assert_int_equal(sent(GOSSIP_PING)->updates[0].state, GOSSIP_SUSPECT);
+	for (update.from = 6; update.from <= 10; update.from++) {
+		hear_update(update.from, update);
+		assert_int_equal(member(5).state, GOSSIP_SUSPECT);
+	}
+	hear_update(5, (struct gossip_update){.id = 5, .generation = 1, .incarnation = 1, .state = GOSSIP_ALIVE});
+	assert_int_equal(member(5).state, GOSSIP_ALIVE);
+}
+
 static void failed_beats_alive_of_the_same_incarnation_and_left_beats_all(void **state)
 {
 	(void)state;
 	create(10);
 	struct gossip_update update = {.id = 5, .generation = 1, .incarnation = 3, .state = GOSSIP_FAILED, .from = 2};
 	hear_update(2, update);
-	assert_int_equal(member(5).state, GOSSIP_FAILED);
+	time_to_fail(5, now);
 	update.state = GOSSIP_ALIVE;
 	hear_update(3, update);
 	assert_int_equal(member(5).state, GOSSIP_FAILED);
@@ -609,6 +626,7 @@ int main(void)
 		TEST(the_same_one_confirms_once),
 		TEST(of_two_nodes_the_other_is_given_up_after_the_shortest_time),
 		TEST(a_higher_incarnation_refutes_and_a_lower_one_does_not),
+		TEST(a_verdict_of_others_is_a_suspicion_that_the_member_is_asked_to_refute),
 		TEST(failed_beats_alive_of_the_same_incarnation_and_left_beats_all),
 		TEST(a_suspicion_of_this_node_is_refuted_and_told),
 		TEST(what_cannot_be_refuted_any_more_wants_a_new_generation),

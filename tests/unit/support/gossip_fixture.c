@@ -72,6 +72,8 @@ static void note(struct fixture_node *node, const struct gossip_effects *effects
 		node->sequence++;
 		node->kinds[effects->changes[i].kind]++;
 		node->last_changed = effects->changes[i].member.id;
+		if (effects->changes[i].kind == GOSSIP_HAS_FAILED && node->last_changed <= FIXTURE_NODES)
+			node->saw_fail[node->last_changed] = true;
 	}
 	if (effects->sighting != NULL) {
 		node->sighting = *effects->sighting;

@@ -14,6 +14,7 @@ struct fixture_node {
 	bool paused;
 	struct clock clock;
 	uint32_t kinds[6];     /* changes, by kind */
+	bool saw_fail[FIXTURE_NODES + 1]; /* by id: whether a change has said that the member failed */
 	uint64_t last_changed; /* id of the member of the last one */
 	uint64_t sequence;
 	struct gossip_sighting sighting;
