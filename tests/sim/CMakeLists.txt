@@ -54,6 +54,7 @@ add_executable(clusterd-sim
   sim_plants.c
   sim_projects.c
   sim_queues.c
+  sim_replacing.c
   sim_replay.c
   sim_requests.c
   sim_resets.c
@@ -154,6 +155,8 @@ add_test(NAME sim/all_loads COMMAND clusterd-sim --keys --topics --drains --work
   --projects --deployments --steps --files --room --upgrade --faults all --seconds 60)
 add_test(NAME sim/mix COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test_mix.sh $<TARGET_FILE:clusterd-sim>)
 add_test(NAME sim/operated COMMAND clusterd-sim --nodes 3 --operated --seed 1)
+add_test(NAME sim/replacing COMMAND clusterd-sim --replacing --seeds 6)
+add_test(NAME sim/replacing_five COMMAND clusterd-sim --replacing --nodes 5 --seeds 2)
 add_test(NAME sim/liveness_short COMMAND clusterd-sim --liveness --seeds 10)
 clusterd_seeds(11 150)
 add_test(NAME sim/liveness COMMAND clusterd-sim --liveness --seed ${first_seed} --seeds 150)

@@ -50,8 +50,9 @@
 #define SIM_SERVERS_MAX 16
 #define SIM_CLUSTER_ID "00000000000000000000000000000007"
 
-/* The random streams. The first ones are those of the loads. A file draws from the one that it defines as SIM_STREAM. */
-enum { STREAM_WORLD = LOAD_COUNT, STREAM_MIX, STREAM_FAULTS, STREAM_UPGRADE, STREAM_COUNT };
+/* The random streams. The first ones are those of the loads. A file draws from the one that it defines as SIM_STREAM.
+ * The loads from LOAD_REPLACING on have none, because another stream would change the runs of all seeds that tests name. */
+enum { STREAM_WORLD = LOAD_REPLACING, STREAM_MIX, STREAM_FAULTS, STREAM_UPGRADE, STREAM_COUNT };
 #ifndef SIM_STREAM
 #define SIM_STREAM STREAM_WORLD
 #endif

@@ -391,7 +391,7 @@ void machines_calm(struct sim *sim)
 
 void machines_init(struct sim *sim)
 {
-	if (sim->founder_count == 1)
+	if (sim->founder_count == 1 || sim_has_load(sim, LOAD_REPLACING))
 		return;
 	sim_after(sim, OPERATOR_MS, operate, 0, 0);
 	uint64_t agents = sim_chance(sim, 33) ? 1 + sim_below(sim, AGENTS_MAX) : 0;

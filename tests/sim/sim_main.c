@@ -120,7 +120,7 @@ static unsigned int load_of(const char *option)
 static void check_loads(const struct sim_options *options)
 {
 	if ((options->loads & SEPARATE_LOADS) != 0 && (__builtin_popcount(options->loads) > 1 || options->restless))
-		refuse("--operated and --liveness cannot be combined with other loads");
+		refuse("--operated, --liveness and --replacing cannot be combined with other loads");
 	if (options->loads == LOAD(LIVENESS) && options->upgrade)
 		refuse("--liveness cannot be combined with --upgrade");
 	for (unsigned int id = 0; id < LOAD_COUNT; id++) {

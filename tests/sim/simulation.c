@@ -3,6 +3,7 @@
 #include "sim/sim_bugs.h"
 #include "sim/sim_clock.h"
 #include "sim/sim_liveness.h"
+#include "sim/sim_replacing.h"
 #include "sim/sim_mix.h"
 #include "sim/sim_operator.h"
 
@@ -459,6 +460,8 @@ void simulation_run(const struct sim_options *options)
 	begin_cluster(sim, false);
 	if (sim_has_load(sim, LOAD_LIVENESS)) {
 		run_steps(sim, liveness_done, MSEC_NEVER, "the run");
+	} else if (sim_has_load(sim, LOAD_REPLACING)) {
+		run_steps(sim, replacing_done, SIM_LONG_RUN_MS, "the replacement of all servers");
 	} else if (sim_has_load(sim, LOAD_OPERATED)) {
 		run_loads(sim);
 		sim = run_restored(sim);

@@ -34,11 +34,11 @@ enum sim_fault {
 #define SIM_LOADS(X) \
 	X(KEYS, keys) X(TOPICS, topics) X(DRAINS, drains) X(WORKFLOWS, workflows) X(REQUESTS, requests) X(RETRIES, retries) \
 	X(JOBS, jobs) X(BUILDS, builds) X(PROJECTS, projects) X(DEPLOYMENTS, deployments) X(STEPS, steps) X(FILES, files) \
-	X(ROOM, room) X(SETTINGS, settings) X(OPERATED, operated) X(LIVENESS, liveness)
+	X(ROOM, room) X(SETTINGS, settings) X(OPERATED, operated) X(LIVENESS, liveness) X(REPLACING, replacing)
 #define NUMBER_LOAD(ID, name) LOAD_##ID,
 enum load_id { SIM_LOADS(NUMBER_LOAD) LOAD_COUNT, LOAD_FIRST_NOT_DRAWN = LOAD_SETTINGS };
 #define LOAD(ID) (1U << LOAD_##ID)
-#define SEPARATE_LOADS (LOAD(OPERATED) | LOAD(LIVENESS)) /* each of these runs alone */
+#define SEPARATE_LOADS (LOAD(OPERATED) | LOAD(LIVENESS) | LOAD(REPLACING)) /* each of these runs alone */
 
 /* Mistakes that a host or a node could make, to see that the simulator finds them. */
 enum sim_plant {

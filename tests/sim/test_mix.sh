@@ -5,7 +5,7 @@ set -u
 sim=$1
 fail() { echo "FAILED: $1" && exit 1; }
 plans=$("$sim" --plan --seeds 200)
-mapfile -t loads < <("$sim" --help | sed -n '/^Loads:/,$s/^  --\([a-z]*\) .*/\1/p' | grep -vxE 'operated|liveness')
+mapfile -t loads < <("$sim" --help | sed -n '/^Loads:/,$s/^  --\([a-z]*\) .*/\1/p' | grep -vxE 'operated|liveness|replacing')
 [ ${#loads[@]} -ge 13 ] || fail "the help lists only these loads: ${loads[*]}"
 
 for load in "${loads[@]}"; do

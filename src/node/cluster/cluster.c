@@ -374,12 +374,39 @@ bool cluster_spares_one(const struct node *node)
 	return voters.count > 1 && voters.live - 1 >= (voters.count - 1) / 2 + 1;
 }
 
+/* Counts the voters that answer this node. Gossip still calls a server alive that was stopped just before this one started. */
+static uint32_t voters_in_contact(const struct node *node)
+{
+	uint64_t ids[RAFT_MEMBERS_MAX];
+	uint32_t count = 0;
+	for (size_t i = node_voters(node, true, ids); i-- > 0;)
+		count += contact_has(node, ids[i]);
+	return count;
+}
+
+/* Whether the voters are even in number, and the loss of another would end the quorum. The leader then takes an absent voter's vote
+ * soon. A new voter sees this if a server failed during its promotion, or if the leader runs 0.11. */
+static bool awaits_demotion(const struct node *node)
+{
+	uint32_t count = cluster_voters(node).count;
+	return count > 2 && count % 2 == 0 && voters_in_contact(node) <= raft_quorum(node->raft);
+}
+
+static void review_own_vote(struct node *node)
+{
+	struct cluster *cluster = node->cluster;
+	cluster->is_new_voter = cluster_is_learner(node, node->id) || (cluster->is_new_voter && awaits_demotion(node));
+}
+
 bool cluster_awaits_vote(const struct node *node)
 {
-	if (node->agent || node->cluster->leave.leaving || !cluster_is_learner(node, node->id))
+	if (node->agent || node->cluster->leave.leaving)
 		return false;
+	if (cluster_has_vote(node, node->id))
+		return node->cluster->is_new_voter && awaits_demotion(node);
 	struct cluster_voters voters = cluster_voters(node);
-	return voters.count < machine_settings(node->machine)->voters || voters.live < voters.count;
+	return voters.count < machine_settings(node->machine)->voters || voters.live < voters.count ||
+	       voters_in_contact(node) < voters.count;
 }
 
 void cluster_say_left(struct node *node)
@@ -399,6 +426,7 @@ void cluster_turn(struct node *node, msec now)
 	refusals_turn(node, now);
 	old_nodes_turn(node, now);
 	contacts_turn(node, now);
+	review_own_vote(node);
 	if (gossip_deadline(node->gossip) <= now) {
 		struct gossip_event event = event_of(node, GOSSIP_TICK);
 		gossip(node, &event, NULL);

@@ -119,7 +119,8 @@ void contacts_destroy(struct node *node)
 	}
 }
 
-/* Every node stays connected with a few servers, so that it knows which of them could relay before it needs one. */
+/* Every node stays connected with a few servers, so that it knows which of them could relay before it needs one.
+ * A server stays connected with all servers, so that it knows at first hand which voters run. */
 void contacts_members_changed(struct node *node)
 {
 	struct gossip_member member;
@@ -134,7 +135,7 @@ void contacts_members_changed(struct node *node)
 	bool is_relay = !node->agent && node->id <= last_relay;
 	for (uint64_t id = 0; gossip_next(node->gossip, id, &member); id = member.id) {
 		struct path_member facts = {.live = gossip_is_live(&member), .server = cluster_is_server(&member)};
-		facts.connect = facts.live && (is_relay || (facts.server && member.id <= last_relay));
+		facts.connect = facts.live && (is_relay || (facts.server && (!node->agent || member.id <= last_relay)));
 		outbound_describe(node, &member, &facts);
 		if (!member.self)
 			node->host->peers.describe(node->context, member.id, facts);

@@ -27,6 +27,8 @@ struct autopilot {
 	msec judge_at; /* when to look next at those that are written down and nobody hears of */
 	msec roster_at;
 	uint64_t displaced; /* another has been given its vote, as an operator asked; 0: nobody's */
+	uint64_t candidate; /* the learner that is to get a vote next; 0: none is */
+	msec candidate_since;
 	msec leader_since;
 	msec better_at; /* when a leader that holds up all looks next for one that does not */
 };
@@ -77,6 +79,7 @@ struct cluster {
 	enum isolation_level isolation_level;
 	bool has_sandboxes;   /* some member can run them */
 	bool lacks_isolation; /* No member can isolate work. */
+	bool is_new_voter;    /* It has been a learner, and has not seen since that the cluster can lose a voter. */
 	bool saving_identity;
 	bool entering;           /* the cluster, once the vote is saved */
 	bool entered;            /* it takes part in the cluster; before, it does not listen to its leader */

@@ -354,9 +354,39 @@ static bool next_farewell(const struct node *node, const struct standings *stand
 	return false;
 }
 
-/* Between voters and learners; false: nothing. While one is missing of an odd number of voters nobody gets a vote beside it: that would be
- * one more who must not be lost, too. Its own goes first, when it is away, and there is somebody to have it. */
-static bool next_vote(const struct node *node, const struct standings *standings, struct raft_change *ret_change)
+/* Decides how the candidate gets its vote while the voters are odd in number. Beside an absent voter it would raise the quorum, and
+ * gossip calls a stopped server alive for seconds. So every voter must have answered this leader since the candidate caught up. A voter
+ * that stays silent loses its vote first. Returns false if the leader must wait. */
+static bool next_for_candidate(const struct node *node, const struct standings *standings, msec now,
+                               struct raft_change *ret_change)
+{
+	const struct autopilot *autopilot = &node->cluster->autopilot;
+	bool all_answer = true;
+	for (const struct standing *voter = standings->all; voter < standings->all + standings->count; voter++) {
+		struct raft_progress progress;
+		if (!voter->seat->voter || !raft_progress(node->raft, voter->seat->id, &progress))
+			continue; /* The leader has no progress of itself. */
+		if (!still_votes(node, voter->seat, now)) {
+			*ret_change = (struct raft_change){RAFT_DEMOTE, voter->seat->id};
+			return true;
+		}
+		all_answer = all_answer && voter->live && progress.heard_at > autopilot->candidate_since &&
+		             now - progress.heard_at < NODE_ELECTION_MIN_MS;
+	}
+	if (all_answer)
+		*ret_change = (struct raft_change){RAFT_PROMOTE, autopilot->candidate};
+	return all_answer;
+}
+
+static void note_candidate(struct autopilot *autopilot, uint64_t learner, msec now)
+{
+	if (learner != autopilot->candidate)
+		autopilot->candidate_since = now;
+	autopilot->candidate = learner;
+}
+
+/* Finds the next change between voters and learners. Returns false if there is none. */
+static bool next_vote(struct node *node, const struct standings *standings, msec now, struct raft_change *ret_change)
 {
 	uint32_t wanted = machine_settings(node->machine)->voters;
 	uint32_t voters = 0;
@@ -378,9 +408,13 @@ static bool next_vote(const struct node *node, const struct standings *standings
 	}
 	bool odd = voters % 2 == 1;
 	bool uneven = voters == wanted && missing == 0 && is_lopsided(spare, ready);
+	bool has_vacancy = ready != NULL && voters < RAFT_VOTERS_MAX && (voters < wanted || uneven);
+	note_candidate(&node->cluster->autopilot, has_vacancy ? ready->seat->id : 0, now);
 	if (away != NULL && (!odd || ready != NULL || voters > wanted))
 		*ret_change = (struct raft_change){RAFT_DEMOTE, away->seat->id};
-	else if (ready != NULL && voters < RAFT_VOTERS_MAX && (voters < wanted || uneven) && (missing == 0 || !odd))
+	else if (has_vacancy && odd)
+		return next_for_candidate(node, standings, now, ret_change);
+	else if (has_vacancy)
 		*ret_change = (struct raft_change){RAFT_PROMOTE, ready->seat->id};
 	else if (spare != NULL && missing == 0 && (voters > wanted || uneven))
 		*ret_change = (struct raft_change){RAFT_DEMOTE, spare->seat->id};
@@ -390,7 +424,7 @@ static bool next_vote(const struct node *node, const struct standings *standings
 }
 
 /* What should change next; false: nothing. */
-static bool next_change(const struct node *node, msec now, struct raft_change *ret_change)
+static bool next_change(struct node *node, msec now, struct raft_change *ret_change)
 {
 	struct standings standings;
 	if (cluster_has_vote(node, node->cluster->autopilot.displaced)) {
@@ -404,7 +438,7 @@ static bool next_change(const struct node *node, msec now, struct raft_change *r
 		ret_change->kind = RAFT_ADD_LEARNER;
 		return true;
 	}
-	return next_vote(node, &standings, ret_change);
+	return next_vote(node, &standings, now, ret_change);
 }
 
 /* Whether something is to be looked at again though nothing new is heard: a seat that will be lost, a learner that catches up. */
@@ -549,6 +583,7 @@ void roster_begin_term(struct node *node)
 	autopilot->leader_since = node->host->clock.now(node->context);
 	autopilot->roster_changed = true;
 	autopilot->displaced = 0;
+	autopilot->candidate = 0;
 	autopilot->judge_at = autopilot->leader_since + AWAY_MS;
 }
 

@@ -224,6 +224,53 @@ static void nobody_gets_a_vote_beside_one_that_is_missing(void **state)
 	assert_int_equal(votes(world), 4);
 }
 
+/* BOB has answered until this moment, and gossip calls him alive. */
+static void no_vote_is_added_until_every_voter_has_answered_again(void **state)
+{
+	struct placing_world *world = *state;
+	hear_of(world, ALICE, "alice", false);
+	hear_of(world, BOB, "bob", false);
+	world->fixture.silent = BOB;
+	hear_of(world, CAROL, "carol", false);
+	node_fixture_pass(&world->fixture, 500);
+	assert_true(cluster_is_learner(world->fixture.node, CAROL));
+	world->fixture.silent = 0;
+	node_fixture_pass(&world->fixture, 300);
+	assert_int_equal(votes(world), 4);
+}
+
+static void voter_that_gossips_but_does_not_answer_gives_up_its_vote(void **state)
+{
+	struct placing_world *world = *state;
+	world->fixture.silent = BOB;
+	node_fixture_pass(&world->fixture, JUDGED_MS);
+	hear_of(world, ALICE, "alice", false);
+	hear_of(world, BOB, "bob", false);
+	hear_of(world, CAROL, "carol", false);
+	node_fixture_pass(&world->fixture, 500);
+	assert_true(cluster_has_vote(world->fixture.node, CAROL) && cluster_is_learner(world->fixture.node, BOB));
+	assert_int_equal(votes(world), 3);
+}
+
+/* A leader of 0.11 has given this node the fourth vote beside BOB, who has stopped. */
+static void new_fourth_voter_has_not_joined_beside_an_absent_one(void **state)
+{
+	struct placing_world *world = *state;
+	struct node *node = world->fixture.node;
+	node_fixture_change(&world->fixture, RAFT_ADD_LEARNER, CAROL);
+	node_fixture_pass(&world->fixture, 200);
+	node_fixture_change(&world->fixture, RAFT_PROMOTE, CAROL);
+	contact_set_connected(node, ALICE, true);
+	contact_set_connected(node, CAROL, true);
+	contact_set_connected(node, BOB, false);
+	assert_false(cluster_awaits_vote(node));
+	node->cluster->is_new_voter = true;
+	node_fixture_pass(&world->fixture, 200);
+	assert_true(cluster_awaits_vote(node));
+	node_fixture_change(&world->fixture, RAFT_DEMOTE, BOB);
+	assert_false(cluster_awaits_vote(node));
+}
+
 /* Gossip has not known BOB for long, and CAROL could have his vote. */
 static void offer_a_stand_by(struct placing_world *world)
 {
@@ -541,6 +588,9 @@ int main(void)
 		TEST(vote_goes_from_one_to_another),
 		TEST(votes_are_spread_over_data_centres),
 		TEST(nobody_gets_a_vote_beside_one_that_is_missing),
+		TEST(no_vote_is_added_until_every_voter_has_answered_again),
+		TEST(voter_that_gossips_but_does_not_answer_gives_up_its_vote),
+		TEST(new_fourth_voter_has_not_joined_beside_an_absent_one),
 		TEST(voter_that_stays_away_is_replaced),
 		TEST(voter_that_answers_is_not_away_whatever_gossip_says),
 		TEST(who_is_replaced_gives_its_vote_at_once),

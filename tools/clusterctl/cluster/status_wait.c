@@ -9,12 +9,13 @@
 
 #define PROGRESS_MS 1000
 #define BLIND_POLLS_MAX 300 /* Work that cannot show its progress counts as progress for this many polls. */
+#define VOTE_POLLS_MAX 15   /* The leader waits ten seconds before it gives away the vote of an absent server. */
 #define WHOLE_STORE 1000000
 
 /* The least that has remained so far. A transfer that keeps starting again makes no progress. */
 struct remaining {
 	long long catalog_bytes, entries, files, bytes, store;
-	unsigned install_polls, search_polls;
+	unsigned install_polls, search_polls, vote_polls;
 };
 
 static bool has_joined(struct slice status)
@@ -87,13 +88,14 @@ static bool show_progress(struct context *context, struct slice status, struct r
 	bool catalog = show_catalog_progress(status, least);
 	bool files = show_file_progress(status, least);
 	bool store = show_store_progress(context, status, least);
-	return catalog || files || store;
+	bool vote = json_is(json_get(status, "waiting_for"), "vote") && ++least->vote_polls < VOTE_POLLS_MAX;
+	return catalog || files || store || vote;
 }
 
 int await_status(struct context *context, struct slice *ret_status)
 {
 	struct waiting waiting = {.context = context};
-	struct remaining least = {LLONG_MAX, LLONG_MAX, LLONG_MAX, LLONG_MAX, LLONG_MAX, 0, 0};
+	struct remaining least = {LLONG_MAX, LLONG_MAX, LLONG_MAX, LLONG_MAX, LLONG_MAX, 0, 0, 0};
 	msec progress_at = 0, left = context->timeout;
 	int code;
 	waiting_time(&waiting);
@@ -134,7 +136,9 @@ int check_joined(struct context *context, struct slice status)
 			files == 1 ? "" : "s", SIZE_TEXT(json_get_number(status, "files_missing_bytes")),
 			failure[0] != '\0' ? ": " : "", failure);
 	if (json_is(json_get(status, "waiting_for"), "vote"))
-		return FAIL_WITH(EXIT_TIME, "the server has no vote yet, so keep the other servers running");
+		return FAIL_WITH(EXIT_TIME,
+		                 "the server has no vote yet, or a voter does not answer it, so keep the other "
+		                 "servers running");
 	if (json_is(json_get(status, "waiting_for"), "store"))
 		return FAIL_WITH(EXIT_TIME, "the node does not have its first copy of the store yet, so keep the other "
 		                            "replicas running; the node's log may say why");
