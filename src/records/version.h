@@ -230,6 +230,8 @@ enum {
 	FEATURE_HIDDEN_JOBS = 13,  /* The plan of a change names no job of another namespace. */
 	FEATURE_EVENT_LOG = 13,    /* Events are rows of a log, and a token's pattern can name any of them. */
 	FEATURE_MARKS = 13,        /* An operation stores a mark, by which a replay compares its arguments. */
+	FEATURE_TASK_LIMITS = 13,  /* The default token of a task cannot register .flow files or change jobs. */
+	FEATURE_FORCED_LOSS = 13,  /* An instance records that a forced move may drop its recorded fields. */
 	FEATURE_ROUNDS = 13,       /* A retry, a fork and a failure handler continue the round that has failed. */
 	FEATURE_FAILED_TYPES = 13, /* A failure handler gets the types of the failed instance's arguments. */
 	FEATURE_TEAM_QUOTAS = 13,  /* A namespace can have a quota. */

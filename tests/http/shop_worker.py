@@ -10,6 +10,7 @@
     extra    it has the step Extra, which fails once, and the workflow Spare
     backoff  of the step Extra
     nightly  it has a workflow with a schedule
+    discount it has the workflow Bill, whose argument has a field with this name if the value is true
     option   the option `move` of the workflow Order
 
 It also exits if the variable NEEDS names a missing file.
@@ -22,6 +23,7 @@ import json
 import os
 import sys
 import time
+from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
 
@@ -80,6 +82,23 @@ async def loop(ctx: clusterd.Context, seen: list[str]) -> list[str]:
     return seen
 
 
+@dataclass
+class Plan:
+    amount: int
+    if build.get("discount"):
+        discount: int = 0
+
+
+async def bill(ctx: clusterd.Context, plan: Plan, rounds: int) -> Any:
+    """Restarts until no round is left, and returns its plan."""
+    await ctx.signal("go")
+    if rounds > 1:
+        ctx.restart(plan, rounds - 1)
+    if not build.get("fixed", True):
+        raise RuntimeError("not fixed yet")
+    return asdict(plan)
+
+
 async def call(ctx: clusterd.Context, step: str) -> Any:
     return await ctx.call(step)
 
@@ -103,6 +122,8 @@ worker.workflow(prefix + "Parent")(parent)
 worker.workflow(prefix + "PinnedParent", pinned=True)(parent)
 worker.workflow(prefix + "Pinned", pinned=True)(loop)
 worker.workflow(prefix + "Call")(call)
+if "discount" in build:
+    worker.workflow(prefix + "Bill")(bill)
 if build.get("nightly"):
 
     @worker.workflow(prefix + "Nightly", schedule="0 3 * * *")

@@ -202,6 +202,36 @@ class Builds(NodeTest):
         shop.ctl(*said.rpartition("clusterctl ")[2].split())
         self.assertEqual(shop.finish(left), ["build 7", "build 7", "build 2"])
 
+    def test_an_older_build_drops_no_recorded_field_unless_forced(self) -> None:
+        shop = self.shop("fields", move="automatic")
+        shop.deploy("one", discount=False)
+        shop.deploy("two", discount=True, fixed=False)
+        plan = {"amount": 10, "discount": 3}
+        restarts, forced, later = (shop.start_waiting("Bill", plan=plan, rounds=rounds) for rounds in (3, 2, 2))
+        failed = shop.start_waiting("Bill", plan=plan, rounds=1)
+        shop.signal(failed)
+        shop.outcome(failed)
+        shop.ctl("job", "revert", "fields", "--wait")
+
+        def is_refused(instance: int) -> bool:
+            [[refusal]] = self.node.sql(f"SELECT refusal FROM pi_instance WHERE id = {instance}")
+            return "Plan would lose the recorded field discount" in (refusal or "")
+
+        shop.ctl("workflow", "retry", str(failed))
+        self.assertEqual((shop.outcome(failed)["state"], is_refused(failed)), ("failed", True))
+        for instance in (restarts, forced, later):
+            shop.signal(instance)
+            until(lambda: self.node.sql(f"SELECT 1 FROM pi_history WHERE instance = {instance} AND kind = 'restarted'"))
+            shop.await_signal_wait(instance)
+            self.assertEqual((shop.build_of(instance), is_refused(instance)), (2, True))
+        shop.ctl("workflow", "move", "--force", str(forced))
+        self.assertEqual(shop.finish(forced), {"amount": 10})
+        shop.deploy("three", discount=True)
+        shop.signal(restarts)
+        self.assertEqual(shop.finish(restarts), plan)
+        shop.deploy("four", discount=False)
+        self.assertEqual(shop.finish(later), {"amount": 10})
+
     def test_a_revert_skips_a_build_that_kept_crashing(self) -> None:
         shop = self.shop("skips", "backoff = 50ms  backoff_max = 50ms")
         shop.deploy("good")

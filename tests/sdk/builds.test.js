@@ -55,6 +55,11 @@ const program = (effects) => `
     await ctx.signal("go");
     return await ctx.signal("note", { schema: build > 1 ? z.string() : z.number() });
   });
+  worker.workflow("Restarts", async (ctx, { last, ...rest }) => {
+    ctx.publish("round", last ? 2 : 1);
+    await ctx.signal("go");
+    return last ? rest : ctx.restart({ ...rest, last: true });
+  }, { schema: z.object({ last: z.boolean(), ...(build > 1 && { discount: z.number().optional() }) }) });
   worker.run();`;
 
 const EXPECTED = {
@@ -126,4 +131,24 @@ test("an instance moves to a new build only if that can continue it", { timeout:
   await client.signal(forced, "go");
   const blocked = "SELECT 1 FROM pi_history WHERE instance = ?1 AND kind = 'blocked'";
   await until(async () => (await client.sql(blocked, forced)).length);
+
+  // A restart does not take an instance to an older build that lacks a field of its arguments.
+  const keeps = await client.start("Restarts", { last: false, discount: 3 });
+  const returns = await client.start("Restarts", { last: false });
+  const inRound = (id, round) => until(async () => (await client.published(id)).round === round);
+  for (const id of [keeps, returns]) await inRound(id, 1);
+  await client.transport.write({ method: "POST", path: "/v1/jobs/shop/revert" });
+  await until(
+    async () => (await client.sql("SELECT 1 FROM worker_build WHERE build = 1 AND state = 'current'")).length,
+  );
+  for (const id of [keeps, returns]) await client.signal(id, "go").then(() => inRound(id, 2));
+  const rows = await client.sql(
+    "SELECT build, refusal FROM pi_instance WHERE id IN (?1, ?2) ORDER BY id",
+    keeps,
+    returns,
+  );
+  assert.deepEqual([rows[0].build, rows[1].build], [2, 1]);
+  assert.match(rows[0].refusal, /would lose the recorded field discount/);
+  await client.signal(keeps, "go");
+  assert.deepEqual(await client.wait(keeps), { discount: 3 });
 });

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 import clusterd
 import pydantic
 import pytest
-from clusterd import masking
+from clusterd import masking, sending
 from clusterd.activations import Workflows
 from clusterd.calls import Call
 from clusterd.definitions import definition_of
@@ -119,6 +119,27 @@ def test_a_trial_refuses_a_renamed_field_but_not_a_new_or_removed_one(kind, requ
     assert trial(argument, Journal({"prices": {"a": [data]}}).operation("signal", "go")) == reason
     assert trial(signal, Journal({}).operation("signal", "go").result(1, data)) == reason
     assert trial(run, Journal({}).operation("run", "look").result(1, tagged)) == reason
+
+
+@pytest.mark.parametrize("build, reason", [("1", "error"), ("3", None)])
+def test_only_a_newer_build_drops_a_recorded_field(monkeypatch, build, reason):
+    async def argument(ctx, price: Price):
+        await ctx.signal("go")
+
+    async def signal(ctx):
+        await ctx.signal("go", Price)
+
+    async def run(ctx):
+        await ctx.run("look", pytest.fail)
+
+    monkeypatch.setenv("CLUSTERD_BUILD", build)
+    data = {"item": "tea", "amount": 5, "discount": 3}
+    types = [{"is": "record", "class": f"{__name__}:Price", "members": dict.fromkeys(data)}]
+    assert trial(argument, Journal({"price": data}, build=2), after=0) == reason
+    sent = Journal(build=2).operation("signal", "go").add(type="result", ref=1, value=data, types=types)
+    assert [trial(signal, sent), trial(signal, sent, after=2)] == [reason] * 2
+    joined = {sending.TAG: sending.EXACT, "value": data, "types": types}
+    assert trial(run, Journal(build=2).operation("run", "look").result(1, joined)) == reason
 
 
 def test_a_trial_refuses_what_check_fails_for():

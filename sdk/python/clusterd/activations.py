@@ -248,6 +248,7 @@ class Workflows:
             execution, outcomes = replay(definition, call.instance, journal, activation["after"])
             execution.is_trial = execution.is_strict = execution.refuses_losses = True
             execution.comparison = Comparison(journal, activation.get("forced", False))
+            execution.keeps_fields = int(os.environ.get("CLUSTERD_BUILD", 0)) < journal[0].get("build", 0)
             execution.origin = origin_of(assignment)
             if due := [each for each in outcomes if each["seq"] <= activation["until"]]:
                 await job.deliver(execution, due)

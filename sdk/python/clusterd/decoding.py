@@ -8,7 +8,7 @@ edit has changed since, or blocks the instance. If a class has gained a field, t
 from typing import Any, Mapping
 
 from . import limits, sending
-from .comparison import ignored_member, records_with_data, renamed_field
+from .comparison import dropped_member, ignored_member, records_with_data, renamed_field
 from .equality import require_equal
 from .errors import Blocked
 from .reading import Reader, fill_in, read_members, read_whole
@@ -43,6 +43,9 @@ class Delivery:
             value, reader.has_converted = limits.enforcing(deliveries.decoder(self), self.data), True
         else:
             value = limits.enforcing(self.read, reader, self.data)
+        _require_fields(self.execution, reader.dropped, self.what)
+        if self.execution.keeps_fields and self.source is None and (path := dropped_member(self.data, value)):
+            _require_fields(self.execution, f"it would lose the recorded field {path[1:]}", self.what)
         if reader.has_converted or (reader.has_run_code and not self._is_as_sent(value)):
             self._record(value)
         if self.types is None and self.execution.refuses_losses:
@@ -77,6 +80,7 @@ class Delivery:
             value = self.read(reader := Reader(self.types, trusts=record is None), self.data)
         else:
             value = self._restore(reader := self._reader_of(record), record)
+        _require_fields(self.execution, reader.dropped, self.what)
         if reader.has_new_fields:
             keep_new_fields(self.execution, value, None, self.source is None)
         return value
@@ -107,6 +111,12 @@ class Delivery:
     @property
     def what(self) -> str:
         return f"the result of {self.source.name}" if self.source else "the recorded arguments"
+
+
+def _require_fields(execution: Execution, dropped: str, what: str) -> None:
+    """Newer code may have removed a field on purpose, but older code has merely not known it."""
+    if dropped and execution.keeps_fields:
+        raise Blocked("error", f"this older build cannot take {what}: {dropped}; `workflow move --force` accepts that")
 
 
 def keep_new_fields(execution: Execution, value: Any, scope: Mapping[str, Any] | None, as_arguments: bool) -> None:
@@ -143,6 +153,7 @@ def convert_exact(execution: Execution, data: Any, run: Operation[Any]) -> Any:
         record, scope = execution.first_deliveries.pop(execution.source, data), execution.definition.scope
         try:
             value = (reader := Reader(record["types"], True, scope)).natural(record["value"], reader.root, True)
+            _require_fields(execution, reader.dropped, f"the result of {run.name}")
             if reader.has_new_fields:
                 keep_new_fields(execution, value, scope, False)
         except Refusal as refusal:

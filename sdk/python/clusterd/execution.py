@@ -65,7 +65,7 @@ class Execution:
         "definition", "instance", "loop", "commands", "open", "taken", "kept", "abandoned", "stopped", "invoked",
         "after", "seq", "time_ms", "token", "log", "chunks", "written", "ended", "ending", "origin",
         "passed_traceparent", "on_traced_message", "on_recorded_end", "is_trial", "is_strict", "refuses_losses",
-        "doubts", "notes", "misfit", "comparison", "cancelled", "interrupted",
+        "keeps_fields", "doubts", "notes", "misfit", "comparison", "cancelled", "interrupted",
         "may_start", "unconfirmed", "users", "schedule", "_recorded", "_optional", "first_deliveries", "_cancellation",
         "has_journal", "_cancel_comes", "_stopped_seq", "_moved_on", "_early", "_overtaken_at", "_rehearsal",
         "_stretch", "_first_ref", "next_ref", "_started_ms", "settled", "_draws", "_last_draw", "_seed", "source",
@@ -104,6 +104,7 @@ class Execution:
         self.watches_runs = False  # A run that changes the function's containers fails the instance.
         self.is_strict = False  # A value that does not fit its type blocks it, instead of being refused.
         self.refuses_losses = False  # It is blocked by a lost value, and by a failure in what it has replayed.
+        self.keeps_fields = False  # It is a trial on an older build than the instance's, so no field may be dropped.
         self.doubts: list[str] | None = None  # In `check`, it gets the losses in values that no worker has decoded.
         self.notes: list[str] | None = None  # In `check`, it gets the differences that only cause a warning.
         self.misfit = ""  # Describes the last value of the replay that has not fitted its type.

@@ -62,6 +62,7 @@ class RecordReader:
         has_found_class: It has looked up a class by its name, because no annotation named it.
         has_run_code: It has built a record whose class has code of its own.
         has_new_fields: It has given a trusted value the default of a field that its class has gained.
+        dropped: It describes a recorded field that its class no longer has, and that the value therefore lacks.
         is_whole: No part has had the type AGAIN.
         widened: It describes a subclass with more fields than the dataclass in the annotation.
     """
@@ -74,7 +75,7 @@ class RecordReader:
         self.root: Type = len(types) - 1 if type(types) is list else types
         self.trusts, self.is_exact, self.scope = trusts, scope is not None, scope or {}
         self.has_converted = self.has_run_code = self.has_new_fields = self.has_found_class = self.in_model = False
-        self.is_whole, self.widened = True, ""
+        self.is_whole, self.widened, self.dropped = True, "", ""
         self._hints, self._classes, self._is_sender = hints, dict(classes), bool(classes)
         self._unchanged: dict[Type, Shape] = {}  # The types of trusted records whose class is as it was recorded.
         self._members_named: dict[Type, Any] = {}  # The member of an enum that each type names.
@@ -240,6 +241,7 @@ class RecordReader:
         fields, loose, gone = self._read_fields(data, node, shape, variables)
         new = [name for name in shape.fields if name not in fields and name not in shape.excluded]
         self._lost = f"{shape.kind.__name__} would lose the recorded field {gone[0]}" if gone else self._lost
+        self.dropped = self._lost if gone and not shape.has_extras else self.dropped
         self._new = new[0] if new else self._new
         if self._lost and self._new:  # It may also have moved into another record.
             raise Refusal(f": {self._lost}, and use a default for {self._new}; if that is its new name, keep the old "

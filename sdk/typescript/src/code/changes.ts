@@ -1,7 +1,7 @@
 // Reports how the present schema of a value differs from the one that made its recorded output. The function gets
 // the recorded data if that still has the schema's type, and is blocked otherwise.
 import { describe } from "../errors.js";
-import { lostMember, NO_OUTPUT, renamedMember } from "./comparison.js";
+import { lostMember, NO_OUTPUT, renamedMember, unknownMember } from "./comparison.js";
 import { findDifferences, type Difference } from "./differences.js";
 import type { Execution } from "./execution.js";
 import { withArrays } from "./verdicts.js";
@@ -23,6 +23,13 @@ interface Change {
 export function noteRenamed(execution: Execution, what: string, renamed: string | undefined): void {
   if (renamed && (execution.trial || execution.doubts)) execution.block("error", `the schema of ${what} ${renamed}`);
   else if (renamed) execution.warn(`the schema of ${what} ${renamed}`, false);
+}
+
+/** The arguments of a restart have no verdict yet, and an older build may not know one of their fields. */
+export function noteUnknown(execution: Execution, what: string, given: unknown, output: unknown, read: Change["read"]) {
+  const lost = unknownMember(given, output, read)?.slice(1);
+  const advice = "`workflow move --force` accepts that";
+  if (lost) execution.block("error", `the older schema of ${what} would lose the recorded field ${lost}; ${advice}`);
 }
 
 export function noteDifferences(execution: Execution, what: string, differences: Difference[]): void {

@@ -9,6 +9,8 @@ import { pathsRead } from "./verdicts.js";
 
 export class Comparison {
   readonly #finished: Set<number>;
+  /** Whether this build is older than the one that has recorded the values, so that no field may be dropped. */
+  readonly keepsFields: boolean;
 
   /** @param forced The user wants this code, so only a renamed member counts. */
   constructor(
@@ -16,6 +18,8 @@ export class Comparison {
     private readonly forced: boolean,
   ) {
     this.#finished = new Set(outcomes.flatMap((outcome) => ("ref" in outcome ? [outcome.ref] : [])));
+    const [start] = outcomes;
+    this.keepsFields = start?.type === "start" && Number(process.env.CLUSTERD_BUILD) < (start.build ?? 0);
   }
 
   /** Completes "the code …" for an operation whose command now has `members`, unless it is the same. */
@@ -101,7 +105,19 @@ export function renamedMember(
   return undefined;
 }
 
-/** The same for arguments that no code has validated yet. */
+/** Returns the path of a member that the schema neither reads nor passes on, and so does not know. */
+export function unknownMember(given: unknown, fresh: unknown, read: () => Set<string>, path = ""): string | undefined {
+  if (!isObject(given) || !isObject(fresh) || Array.isArray(given) !== Array.isArray(fresh)) return undefined;
+  for (const [key, member] of Object.entries(given)) {
+    const inside = Array.isArray(given) ? `${path}[]` : `${path}.${key}`;
+    if (!Array.isArray(given) && !(key in fresh) && !read().has(inside)) return inside;
+    const inner = unknownMember(member, fresh[key], read, inside);
+    if (inner) return inner;
+  }
+  return undefined;
+}
+
+/** Like `renamedMember`, for arguments that no code has validated yet. */
 export function renamedArgument(schema: Schema, given: unknown, fresh: unknown): string | undefined {
   let paths: Set<string> | undefined;
   const renamed = renamedMember(given, fresh, given, () => (paths ??= pathsRead(schema, given)));

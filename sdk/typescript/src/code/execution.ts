@@ -10,7 +10,7 @@ import { leavesBodyAlone, RECEIVED, through } from "../middleware.js";
 import { Outbox } from "../outbox.js";
 import { membersOf } from "../packed.js";
 import { pack, packExact, sendableText, unpack, unpackExact } from "../values.js";
-import { noteDifferences, noteRenamed, reportChange } from "./changes.js";
+import { noteDifferences, noteRenamed, noteUnknown, reportChange } from "./changes.js";
 import { Closing } from "./closing.js";
 import { renamedMember, type Comparison } from "./comparison.js";
 import { Context } from "./context.js";
@@ -410,6 +410,7 @@ export class Execution {
       const renamed = isAlive ? renamedMember(given, output, given, this.trial ? undefined : read) : undefined;
       if (renamed && this.doubts) this.doubts.push(`the schema of ${what} ${renamed}`);
       else noteRenamed(this, what, renamed);
+      if (isAlive && of === "start" && this.trial?.keepsFields) noteUnknown(this, what, given, output, read);
       try {
         if (!failure && (isNew || (isAlive && !isUnchanged(given, output)))) accepted(output, isNew);
       } catch (error) {

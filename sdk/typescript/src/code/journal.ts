@@ -22,7 +22,7 @@ export interface Batched {
 }
 
 export type Outcome = { seq: number; time_ms: number } & (
-  | { type: "start"; args: unknown; args_types?: unknown; first_ref: number; seed: string }
+  | { type: "start"; args: unknown; args_types?: unknown; first_ref: number; seed: string; build?: number }
   | {
       type: "result";
       ref: number;

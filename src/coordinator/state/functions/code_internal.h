@@ -77,6 +77,7 @@ struct code_numbers {
 	uint64_t accepted_seq;  /* A forced retry has accepted other arguments for the operations up to here. */
 	uint64_t is_beside;     /* A retry has revived it although a successor has its key. */
 	uint64_t event_hold;    /* This is an enum event_hold. */
+	uint64_t loss_seq;      /* A move was forced here, so it may drop recorded fields. A retry does not set it. */
 };
 
 struct code_state {

@@ -10,6 +10,7 @@
 #include "catalog/tables/code.h"
 #include "coordinator/state/instances/requests.h"
 #include "coordinator/state/cluster/file_owners.h"
+#include "coordinator/state/jobs/job_builds_internal.h"
 #include "records/unknown_id.h"
 #include "records/value_types.h"
 
@@ -30,7 +31,7 @@ static void entry_begin(struct json_writer *json, uint64_t seq, msec time, const
 }
 
 static void write_start(struct json_writer *json, uint64_t id, const struct code_numbers *numbers, struct slice args,
-                        struct slice types)
+                        struct slice types, uint32_t build)
 {
 	struct buffer seed = BUFFER_EMPTY;
 	buffer_append_decimal(&seed, (int64_t)(numbers->seed_instance != 0 ? numbers->seed_instance : id));
@@ -44,6 +45,8 @@ static void write_start(struct json_writer *json, uint64_t id, const struct code
 		json_write_raw(json, "args_types", types);
 	json_write_uint(json, "first_ref", numbers->first_ref);
 	json_write_slice(json, "seed", buffer_slice(&seed));
+	if (build != 0)
+		json_write_uint(json, "build", build);
 	json_end_object(json);
 	buffer_finish(&seed);
 }
@@ -94,7 +97,7 @@ int journal_start(struct machine *machine, struct code_state *state, struct slic
 	state->inbox_whole = true;
 	state->is.latest = state->is.start_seq;
 	write_start(&(struct json_writer){.out = &state->inbox}, state->owner->id, &state->is, args,
-	            buffer_slice(&types));
+	            buffer_slice(&types), 0);
 	buffer_finish(&types);
 	return code;
 }
@@ -322,6 +325,7 @@ int journal_round_args(struct machine *machine, struct arena *arena, uint64_t id
 
 struct page {
 	uint64_t id;
+	struct slice workflow;
 	struct slice prefix; /* This is the prefix of the instance's namespace. */
 	struct code_numbers numbers;
 	struct json_writer json;
@@ -330,6 +334,7 @@ struct page {
 	uint64_t next;
 	bool more;
 	bool for_trial;
+	uint32_t build;        /* A trial on an older build than this must keep all recorded fields. It may be 0. */
 	struct catalog *typed; /* NULL: the instance has no types */
 	struct buffer types;
 	int code;
@@ -393,7 +398,8 @@ static bool add_row(void *context, const struct catalog_journal_row *row)
 	page->count++;
 	page->next = row->seq;
 	if (slice_is(row->event, "restarted")) {
-		write_start(&page->json, page->id, &page->numbers, row->value, types_of(page, VALUE_ARGS, row->ref));
+		write_start(&page->json, page->id, &page->numbers, row->value, types_of(page, VALUE_ARGS, row->ref),
+		            page->build);
 	} else if (slice_is(row->event, "call") &&
 	           is_superseded) { /* A replay skips a `changed` that it does not ask for. */
 		entry_begin(&page->json, row->seq, row->time_ms, "operation");
@@ -441,6 +447,7 @@ static int find_journal(struct machine *machine, struct page *page, struct catal
 		return error_set(error, ERR_INVALID,
 		                 "%.*s is defined in a .flow file, so workflow %" PRIu64 " has no journal",
 		                 SLICE_ARGS(ret_row->process), page->id);
+	page->workflow = workflow->name;
 	page->prefix = name_prefix(workflow->name);
 	if (found == 0)
 		page->numbers = (struct code_numbers){.first_ref = 1,
@@ -448,6 +455,19 @@ static int find_journal(struct machine *machine, struct page *page, struct catal
 		                                      .start_ms = (uint64_t)ret_row->started_ms,
 		                                      .answered = ret_row->finished_ms != 0 ? machine->history_seq : 0};
 	return 0;
+}
+
+/* Returns the number of the build that has recorded the instance's values. It returns 0 if no build of the job that owns
+ * the workflow has recorded any, or if a forced move has accepted their loss. */
+static uint32_t recording_build(const struct machine *machine, const struct page *page)
+{
+	const struct code_numbers *is = &page->numbers;
+	const struct build *own = instance_build_of(machine, page->id);
+	const struct build_name *owner = machine_name_owner(machine, page->workflow);
+	bool is_forced = is->loss_seq != 0 && is->loss_seq >= is->answered && is->loss_seq >= is->moved_seq;
+	if (own == nullptr || owner == nullptr || is->answered == 0 || is_forced)
+		return 0;
+	return slice_equal(own->definition->name, owner->build->definition->name) ? own->definition->version : 0;
 }
 
 static int read_page(struct machine *machine, uint64_t id, uint64_t after, bool for_trial, struct buffer *out,
@@ -459,13 +479,14 @@ static int read_page(struct machine *machine, uint64_t id, uint64_t after, bool 
 	int code = find_journal(machine, &page, &row, error);
 	if (code != 0)
 		return code;
+	page.build = for_trial ? recording_build(machine, &page) : 0;
 	if ((code = catalog_has_types(machine->catalog, id)) < 0)
 		return code_catalog_error(machine, code, error);
 	page.typed = code == 1 ? machine->catalog : NULL;
 	json_begin_object(&page.json, NULL);
 	json_begin_array(&page.json, "entries");
 	if (after < page.numbers.start_seq && page.numbers.start_seq == FIRST_START_SEQ) {
-		write_start(&page.json, id, &page.numbers, row.args, types_of(&page, VALUE_ARGS, 0));
+		write_start(&page.json, id, &page.numbers, row.args, types_of(&page, VALUE_ARGS, 0), page.build);
 		page.next = FIRST_START_SEQ;
 	} else if (after < page.numbers.start_seq) {
 		page.next = page.numbers.start_seq - 1;

@@ -365,6 +365,7 @@ static int request_move(struct machine *machine, struct running *running, bool f
 		return 0;
 	if (force && current != NULL && running->code != NULL) {
 		running->code->is.forced_seq = machine->history_seq;
+		running->code->is.loss_seq = machine->version >= FEATURE_FORCED_LOSS ? machine->history_seq : 0;
 		code_dirty(machine, running->code);
 	}
 	enum move_obstacle obstacle = current != NULL ? instance_move_obstacle(machine, running, current)
