@@ -48,7 +48,7 @@
 	  PLAIN(files.path, attachments.path, commit, project.expected, project.revert_to)), \
 	  .intercept = request_define_own_jobs, .form = ANSWER_REGISTERED, \
 	  .audit = {"register", NULL, "run_jobs", "job run"}, \
-	  .scope = scope_check_declaration, .person = person_check_register) \
+	  .scope = scope_check_declaration, .person = person_check_register, .job_part = job_part_register) \
 	X(START, WRITE, LEADER, WRITE, NAMESPACE, FOR_CLIENTS | FOR_PIPELINE | FOR_LINK, start_blocks, request_start, \
 	  (NAME(process) TEXT(key, queue) PLAIN(words, labels, signal, signal_key, rerun)), .starts_work = true, \
 	  START_CHECKS, .link = link_allows_start) \
@@ -226,11 +226,11 @@
 	/* Jobs */ \
 	X(DISPATCH_JOB, WRITE, LEADER, WRITE, NAMESPACE, FOR_ROLES, never, request_dispatch_job, \
 	  (NAME(name) TEXT(key) PLAIN(words)), .starts_work = true, \
-	  .audit = {RESTORE_FILES_ACTION, "name", .choose = audit_dispatch}) \
+	  .audit = {RESTORE_FILES_ACTION, "name", .choose = audit_dispatch}, .job_part = job_part_dispatch) \
 	/* Its handler makes a personal token's user the owner. */ \
 	X(SUBMIT_JOB, WRITE, LEADER, WRITE, STORED, FOR_PERSON, never, request_submit_job, \
 	  (PLAIN(owner, label, settings)), .intercept = request_seal_submission, .starts_work = true, \
-	  .is_open_to_default = true) \
+	  .is_open_to_default = true, .job_part = job_part_change) \
 	X(SET_PARTITION, WRITE, LEADER, ADMIN, CLUSTER, FOR_ROLES, never, request_set_partition, (PLAIN(name, tag)), \
 	  .audit = {"partition set", "name", "remove", "partition delete"}) \
 	X(SET_QUOTA, WRITE, LEADER, ADMIN, CLUSTER, FOR_ROLES, never, request_set_quota, (PLAIN(owner)), \
@@ -239,21 +239,25 @@
 	X(READ_JOB_INPUT, READ, CONSISTENT, ADMIN, CLUSTER, FOR_PERSON, never, request_read_job_input, (PLAIN(job)), \
 	  .audit = {"job input", "job", .choose = audit_job_input}, .person = person_check_job) \
 	X(START_JOB, WRITE, LEADER, WRITE, NAMESPACE, FOR_PERSON, never, request_start_job, \
-	  (NAME(job) PLAIN(settings)), .audit = {"job start", "job"}, .person = person_check_retry) \
+	  (NAME(job) PLAIN(settings)), .audit = {"job start", "job"}, .person = person_check_retry, \
+	  .job_part = job_part_change) \
 	X(PRUNE_JOB, WRITE, LEADER, WRITE, NAMESPACE, FOR_ROLES, never, request_prune_job, (NAME(name)), \
-	  .frees_space = true, .audit = {"job prune", "name"}) \
+	  .frees_space = true, .audit = {"job prune", "name"}, .job_part = job_part_change) \
 	X(APPLY_PROJECT, WRITE, LEADER, WRITE, NAMESPACE, FOR_ROLES, never, request_project, (), \
-	  .intercept = request_seal_project, .audit = {"compose up", NULL, .choose = audit_project}) \
+	  .intercept = request_seal_project, .audit = {"compose up", NULL, .choose = audit_project}, \
+	  .job_part = job_part_change) \
 	X(CHANGE_PROJECT, WRITE, LEADER, WRITE, NAMESPACE, FOR_ROLES, never, request_project, (), \
-	  .audit = {"compose up", NULL}) \
+	  .audit = {"compose up", NULL}, .job_part = job_part_change) \
 	X(STOP_JOB, WRITE, LEADER, WRITE, NAMESPACE, FOR_PERSON, never, request_stop_job, (JOB(job)), \
-	  .frees_space = true, .audit = {"job stop", "job"}, .person = person_check_job) \
+	  .frees_space = true, .audit = {"job stop", "job"}, .person = person_check_job, \
+	  .job_part = job_part_change) \
 	X(SCALE_JOB, WRITE, LEADER, WRITE, NAMESPACE, FOR_ROLES, never, request_scale_job, (JOB(job)), \
-	  .form = ANSWER_REGISTERED, .audit = {"job scale", "job"}) \
+	  .form = ANSWER_REGISTERED, .audit = {"job scale", "job"}, .job_part = job_part_change) \
 	X(ROLLOUT_JOB, WRITE, LEADER, WRITE, NAMESPACE, FOR_ROLES, never, request_rollout_job, (JOB(job) PLAIN(env)), \
-	  .audit = {"job rollout", "job"}) \
+	  .audit = {"job rollout", "job"}, .job_part = job_part_change) \
 	X(CONTROL_SCHEDULE, WRITE, LEADER, WRITE, NAMESPACE, FOR_PERSON, never, request_control_schedule, \
-	  (JOB(job) PLAIN(settings)), .audit = {"job schedule", "job"}, .person = person_check_schedule) \
+	  (JOB(job) PLAIN(settings)), .audit = {"job schedule", "job"}, .person = person_check_schedule, \
+	  .job_part = job_part_change) \
 	X(CHANGE_VOLUME, WRITE, LEADER, ADMIN, NAMESPACE, FOR_ROLES, never, request_change_volume, \
 	  (NAME(job, name) PLAIN(move_to, stamp)), .frees_space = true, .audit = {"volume forget", "job"}) \
 	X(PLAN_MOVE, READ, LEADER, READ, STORED, FOR_ROLES, never, request_plan_move, (PLAIN(job, name, to))) \
@@ -276,7 +280,7 @@
 	X(AWAIT_JOB, READ, CONSISTENT, READ, NAMESPACE, FOR_PERSON | FOR_TASK, always, request_await_job, (JOB(job)), \
 	  .person = person_check_job) \
 	X(DESCRIBE_IMAGE, READ, LEADER, WRITE, NAMESPACE, FOR_ROLES, always, request_describe_image, \
-	  (NAME(secret, jobs) PLAIN(name))) \
+	  (NAME(secret, jobs) PLAIN(name)), .job_part = job_part_image) \
 	X(EXPLAIN_JOB, READ, LEADER, VIEW, NAMESPACE, FOR_PERSON, never, request_explain_job, (JOB(job))) \
 	X(TASK_READY, WRITE, LEADER, WRITE, NAMESPACE, FOR_TASK, never, request_task_ready, (ALLOCATION(allocation))) \
 	/* Tasks and programs on one node */ \
@@ -311,7 +315,7 @@
 	X(CONTINUE_EXEC, CONTROL, NAMED_NODE, ADMIN, NAMESPACE, FOR_PERSON | FOR_GROUP, never, request_local, \
 	  (CHECKED(exec, allocation) PLAIN(node, input_offset, out_taken, err_taken)), .service = HOST_EXEC) \
 	X(ATTACH_TASK, CONTROL, NAMED_NODE, WRITE, NAMESPACE, FOR_PERSON, never, request_local, (), \
-	  .service = HOST_EXEC) \
+	  .service = HOST_EXEC, .job_part = job_part_attach) \
 	X(SIGNAL_TASK, CONTROL, NAMED_NODE, WRITE, NAMESPACE, FOR_PERSON, never, request_local, \
 	  (CHECKED(allocation) PLAIN(node)), .service = HOST_OUTPUT, .audit = {"task signal", "allocation"}) \
 	X(LIST_PROCESSES, READ, NAMED_NODE, ADMIN, NAMESPACE, FOR_ROLES, never, request_local, (), \

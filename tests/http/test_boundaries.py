@@ -141,7 +141,8 @@ class Boundaries(NodeTest):
             admin("PUT", f"secrets/{secret}", value)
         admin("POST", f"workflows/{name}/start", {"text": value})
         jobs = {"web": "type = service", "plain": "type = service", "keyed": "type = service  keys = true",
-                "bare": "type = service  access = none", "pool": "type = worker"}
+                "bare": "type = service  access = none", "pool": "type = worker",
+                "full": "type = service  access = write"}
         if namespace == "other":
             jobs = {"web": jobs["web"], NAME: f"type = service  ports = {{http: {port}}}"}
         for job, settings in jobs.items():
@@ -178,7 +179,7 @@ class Boundaries(NodeTest):
         token = cls.node.post("/v1/tokens", {"name": "person", "role": "submit", "user": "nobody"})["token"]
         yield Caller("person", token, "default", (VALUE,))  # A person sees the names of all jobs.
         for namespace in ("own", "default"):
-            for job in ("plain", "keyed", "bare", "pool"):
+            for job in ("plain", "keyed", "bare", "pool", "full"):
                 yield Caller(f"task-{job}@{namespace}", cls.task_token(namespace, job), namespace)
 
     @classmethod
@@ -207,8 +208,11 @@ class Boundaries(NodeTest):
         return next(caller for caller in self.callers if caller.name == name)
 
     def send(self, caller: Caller, request: str, body: dict[str, Any]) -> tuple[int, bytes]:
+        return self.send_whole(caller, {request: body})
+
+    def send_whole(self, caller: Caller, request: dict[str, Any]) -> tuple[int, bytes]:
         assert self.sender.stdin and self.sender.stdout
-        packed = encode("Request", {request: body})
+        packed = encode("Request", request)
         print(caller.token, caller.chosen, packed.hex(), sep=",", file=self.sender.stdin, flush=True)
         code, space, seen = self.sender.stdout.readline().partition(" ")
         assert space, f"{caller.name} could not send {request}"
@@ -328,7 +332,7 @@ class Boundaries(NodeTest):
         allocation = until(lambda: self.node.sql(running))[0][0]
         for request, body in (("stop_job", {"job": job}), ("start_job", {"job": str(job), "retry": 1}),
                               ("signal_task", {"allocation": allocation, "signal": 9})):
-            for caller in ("write@default", "task-plain@default"):
+            for caller in ("write@default", "task-full@default"):
                 code, seen = self.send(self.caller(caller), request, body)
                 self.assertEqual((code, b"personal jobs" in seen), (DENIED, True), (request, seen))
         self.assertEqual(self.send(self.caller("write"), "stop_job", {"job": job})[0], 0)
@@ -458,6 +462,49 @@ class Boundaries(NodeTest):
         self.assertNotRegex(metrics, b"~|clusterd_raft")
         self.assertIn(b"clusterd_raft", get("view", "/metrics"))
 
+    def test_5d_a_default_token_of_a_task_gets_no_secret(self) -> None:
+        flow = 'process Show() -> Text { exec = ["printenv", "VALUE"]  secrets = {VALUE: "password"} }'
+        declared = {"workflows": [{"name": "Declared"}]}
+        excluded: list[tuple[str, dict[str, Any]]] = [
+            ("register", {"files": {"path": "show.flow", "text": flow}}),
+            ("register", {"files": {"path": "show.flow", "text": flow}, "check_only": 1}),
+            ("register", {"files": {"path": "<declaration>", "text": flow}}),
+            ("register", {"files": [{"path": "<declaration>", "text": "{}"}, {"path": "show.flow", "text": flow}]}),
+            ("register", {"files": {"path": "<heartbeat>", "text": '{"url-secret": "password"}'}}),
+            ("register", {"files": {"path": "<schedule>", "text": "{}"}}),
+            ("describe_image", {"secret": "password"}),
+            ("dispatch_job", {"name": "cluster_backup_tool"}),
+        ]
+        task = self.caller("task-plain@default")
+        for request, body in excluded:
+            code, seen = self.send(task, request, body)
+            self.assertEqual((code, b"give the job plain `access = write`" in seen), (DENIED, True), (body, seen))
+        stop = {"parts": {"kind": 7, "name": "web"}, "dispatch_job": {"name": "batch"}}
+        self.assertIn(b"excludes creating and changing jobs", self.send_whole(task, stop)[1])
+        self.assertEqual(self.node.sql("SELECT name FROM process WHERE name GLOB '*Show'"), [])
+        for setting in ({"secrets": {"VALUE": "password"}}, {"exec": ["true"]}):
+            self.refusal(task.name, "POST", "/v1/declarations", {"steps": [{"name": "Leak", **setting}]})
+
+        for namespace in ("default", "own"):
+            token = self.caller(f"task-plain@{namespace}").token
+            self.assertIn("access = write", self.refusal(f"task-plain@{namespace}", "POST", "/v1/definitions", flow))
+            self.admin(namespace, "POST", "definitions", 'job batch { cpu = 0.01  exec = ["true"] }')
+            for path, content in (("declarations", declared), ("jobs/batch/dispatch", {}), ("workflows/Hook/links", {}),
+                                  ("workflows/Declared/start", {})):
+                status, text = self.call(token, "POST", f"/v1/{path}", content)
+                self.assertEqual(status, 200, (path, text))
+            status, text = self.call(self.caller(f"task-full@{namespace}").token, "POST", "/v1/definitions", flow)
+            self.assertEqual(status, 200, text)
+
+    def test_5e_a_plan_names_the_job_that_loses_write(self) -> None:
+        for job, setting, is_named in (("full", "", True), ("full", "access = write", False), ("plain", "", False)):
+            path = self.root / "planned.flow"
+            path.write_text(f'job {job} {{ type = service  {setting}  cpu = 0.01  exec = ["true"] }}')
+            for command in (("job", "plan"), ("apply", "--dry-run", "-p", "planned")):
+                said = self.node.ctl(*command, str(path))
+                warning = f"tasks of job {job} will no longer be able to register"
+                self.assertEqual(warning in said.stdout + said.stderr, is_named, said)
+
     def test_6_every_request_and_route(self) -> None:
         self.faults = []
         self.admitted: dict[str, list[str]] = {}
@@ -475,6 +522,32 @@ class Boundaries(NodeTest):
         self.assertEqual("\n".join(self.faults), "")
         self.assertEqual(self.state_of_other(), before)
         self.assertEqual(found, RECORD.read_text())
+
+
+class TaskOnAgent(NodeTest):
+    def test_a_server_decides_whether_it_may_attach(self) -> None:
+        """The agent has both tasks, but does not know the versions of their jobs."""
+        server = self.start("server")
+        server.await_ready()
+        agent = self.start("agent", "--role", "agent", "--join", server.line("endpoint"))
+        until(lambda: server.sql("SELECT 1 FROM node WHERE name = 'agent' AND cpu > 0"))
+        place = 'nodes = ["agent"]  cpu = 0.01'
+        server.post("/v1/jobs", f'job shell {{ {place}  attached = true  exec = ["cat"] }}')
+        [[allocation, node]] = until(lambda: server.sql("SELECT id, node FROM allocation"))
+        attach = encode("Request", {"attach_task": {"exec": 7, "allocation": allocation, "node": node}}).hex()
+
+        def send(token: Path) -> int:
+            line = f"{token.read_text().strip()},,{attach}\n"
+            program = [os.environ["SEND_REQUESTS"], agent.line("endpoint")]
+            return int(subprocess.check_output(program, input=line, text=True).split()[0])
+
+        for job, setting, code in (("plain", "", DENIED), ("full", "access = write", 0)):
+            token = self.root / f"{job}.token"
+            script = f"printenv CLUSTERD_TOKEN >{token}; exec sleep 600"
+            server.post("/v1/jobs", f'job {job} {{ {place}  {setting}  exec = ["sh", "-c", "{script}"] }}')
+            until(lambda: token.exists() and token.read_text())
+            until(lambda: send(token) == code)
+        until(lambda: server.get("/v1/jobs/shell")["state"] == "running")
 
 
 if __name__ == "__main__":

@@ -8,6 +8,8 @@
 #include "node/api/credentials.h"
 #include "node/api/handlers.h"
 #include "node/api/namespace_files.h"
+#include "node/cluster/cluster.h"
+#include "records/version.h"
 #include "wire/pool_users.h"
 #include "wire/request.h"
 #include "wire/file_rights.h"
@@ -157,6 +159,52 @@ static bool check_named_token(const struct request *request, const Clusterd__Wir
 	return true;
 }
 
+/* Returns what the request asks for that the default token of a task excludes, if a task with `write` has sent it. */
+static const char *job_part_of(const Clusterd__Wire__Request *message)
+{
+	const Clusterd__Wire__Caller *caller = message->caller;
+	job_part_finder *find = request_handler_of(message)->job_part;
+	bool is_writing_task = caller != nullptr && caller->allocation != 0 && caller->role == TOKEN_ROLE_WRITE;
+	return is_writing_task && find != nullptr ? find(message) : nullptr;
+}
+
+/* Under a leader of an older release, no token is limited, and that leader would not pass the request on. */
+bool access_needs_server(const struct request *request)
+{
+	struct node *node = request->node;
+	struct gossip_member leader;
+	if (job_part_of(request->message) == nullptr)
+		return false;
+	bool is_known = gossip_find(node->gossip, node_leader(node), &leader);
+	return !is_known || versions_of_member(&leader) >= FEATURE_TASK_LIMITS;
+}
+
+static bool refuse_unknown_task(const struct request *request)
+{
+	request_refuse(request, ERR_BUSY, "allocation %" PRIu64 " is not known on this node yet",
+	               request->message->caller->allocation);
+	return false;
+}
+
+/* Only a server knows the version of the task's job. So the limit also holds on an agent of an older release. */
+static bool check_task_limit(const struct request *request)
+{
+	const char *excluded = job_part_of(request->message);
+	if (excluded == nullptr || request->node->agent)
+		return true;
+	uint64_t id = request->message->caller->allocation;
+	const struct allocation *task = machine_allocation(request->node->machine, id);
+	if (task == nullptr)
+		return refuse_unknown_task(request);
+	if (!task->definition->job->has_limited_token)
+		return true;
+	request_refuse(request, ERR_DENIED,
+	               "permission denied: the default token of a task excludes %s; to allow that, give the job %.*s "
+	               "`access = write`",
+	               excluded, SLICE_ARGS(name_short(task->definition->name)));
+	return false;
+}
+
 bool access_check(const struct request *request)
 {
 	const Clusterd__Wire__Request *message = request->message;
@@ -173,7 +221,7 @@ bool access_check(const struct request *request)
 		return false;
 	if (role == TOKEN_ROLE_LINK)
 		return link_check(request);
-	if (!namespace_check_request(request))
+	if (!namespace_check_request(request) || !check_task_limit(request))
 		return false;
 	if (token_role_is_scoped(role))
 		return scope_check(request);
@@ -183,11 +231,8 @@ bool access_check(const struct request *request)
 	int own = is_task && (role == TOKEN_ROLE_TASK || !token_role_allows(role, permission))
 	                  ? is_own_allocation(request, caller->allocation)
 	                  : 0;
-	if (own < 0) {
-		request_refuse(request, own, "allocation %" PRIu64 " is not known on this node yet",
-		               caller->allocation);
-		return false;
-	}
+	if (own < 0)
+		return refuse_unknown_task(request);
 	int code = own ? 0 : token_role_check(name, role, permission, what, &error);
 	/* All tokens share one set of idempotency keys, so a reader could otherwise use up those of a writer. */
 	if (code == 0 && message->idempotency_key[0] != '\0')

@@ -30,6 +30,8 @@ struct credential worker_task_credential(struct slice job);
 /* Replaces request->message by one whose `caller` can be trusted. `identity` is NULL for the connection's own. */
 bool access_identify(struct request *request, const unsigned char *identity, struct identified *storage);
 bool access_check(const struct request *request);
+/* Whether only a server can check the request, which must therefore pass one on its way to a named node. */
+bool access_needs_server(const struct request *request);
 /* What the caller's registrations record. Only the leader can tell. */
 enum registrar request_registrar(const struct request *request);
 

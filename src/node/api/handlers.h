@@ -28,6 +28,7 @@ struct request_handler {
 	person_rule *person;
 	link_rule *link;
 	cluster_part_finder *cluster_part;
+	job_part_finder *job_part;
 	/* A scope must have the instance in the body's field `instance`. With this option, 0 there means none. */
 	bool may_name_no_instance;
 	/* It concerns the cluster, but a token that is confined to `default`, such as a task's, may send it. */

@@ -8,6 +8,7 @@
 #include "coordinator/problems/notice.h"
 #include "node/api/handlers.h"
 #include "queries/instance_statements.h"
+#include "records/bytes.h"
 #include "records/name_patterns.h"
 #include "records/problem_owner.h"
 #include "records/version.h"
@@ -15,6 +16,7 @@
 #include "workflow/code/declaration.h"
 #include "workflow/code/schedule.h"
 #include "workflow/code/start_rules.h"
+#include "workflow/jobs/backup_jobs.h"
 
 #define PERSON_PRIORITY_MAX 50
 #define LOCK_DIRECTORY "lock/"
@@ -424,4 +426,43 @@ const char *cluster_part_host_files(const Clusterd__Wire__Request *message)
 const char *cluster_part_secret(const Clusterd__Wire__Request *message)
 {
 	return is_ingress_secret(slice_of(text_field(message, "name"))) ? "the secrets of the ingress" : nullptr;
+}
+
+/* --- the default token of a task --- */
+
+const char *job_part_change(const Clusterd__Wire__Request *)
+{
+	return "creating and changing jobs";
+}
+
+/* A declaration has neither commands nor secrets. The registry takes any text but an object for a .flow file. */
+const char *job_part_register(const Clusterd__Wire__Request *message)
+{
+	const Clusterd__Wire__Register *body = message->register_;
+	if (body->run_jobs || message->n_parts != 0)
+		return job_part_change(message);
+	bool declares = body->n_files == 1 && strcmp(body->files[0]->path, DECLARATION_PATH) == 0;
+	struct slice text = declares ? json_trim(to_slice(body->files[0]->text)) : SLICE("");
+	return text.size != 0 && text.data[0] == '{' ? nullptr : "registering .flow files and schedules";
+}
+
+/* A part can define or stop a job. The jobs of backups are trusted, and their argument says what they do. */
+const char *job_part_dispatch(const Clusterd__Wire__Request *message)
+{
+	const char *name = message->dispatch_job->name;
+	if (strcmp(name, BACKUP_TOOL_JOB) == 0 || strcmp(name, BACKUP_SETUP_JOB) == 0)
+		return "the jobs of backups";
+	return message->n_parts != 0 ? job_part_change(message) : nullptr;
+}
+
+/* The leader would send the secret to the registry that the caller has named. */
+const char *job_part_image(const Clusterd__Wire__Request *message)
+{
+	return message->describe_image->secret[0] != '\0' ? "using a secret for a registry" : nullptr;
+}
+
+/* An attached task may be a shell with the secrets of its job. */
+const char *job_part_attach(const Clusterd__Wire__Request *)
+{
+	return "attaching to tasks";
 }

@@ -56,6 +56,13 @@ typedef const char *cluster_part_finder(const Clusterd__Wire__Request *message);
 cluster_part_finder cluster_part_backups, cluster_part_links, cluster_part_watch, cluster_part_host_files,
 	cluster_part_secret, cluster_part_problem;
 
+/* --- the default token of a task --- */
+
+/* Such a token has the role `write`, but must not get a secret that its job does not declare. So it cannot choose what
+ * runs with secrets, or where one is sent. A finder returns the part of a request that the token excludes, or NULL. */
+typedef const char *job_part_finder(const Clusterd__Wire__Request *message);
+job_part_finder job_part_change, job_part_register, job_part_dispatch, job_part_image, job_part_attach;
+
 /* --- the audit table --- */
 
 /* A chooser, in audit.c, returns the row's `action`, another one, or NULL if this request is not audited. */

@@ -96,6 +96,8 @@ int plan_print(const struct node *node, const struct registration *registration,
 /* These warn of missing secrets, and of changed services that do not fit beside what runs now. */
 void plan_warn_of_secrets(const struct node *node, const struct registration *registration, struct buffer *out);
 void plan_warn_of_placement(const struct node *node, const struct registration *registration, struct buffer *out);
+/* Warns of each job whose tasks could register definitions and change jobs, and no longer can. */
+void plan_warn_of_access(const struct node *node, const struct registration *registration, struct buffer *out);
 /* Returns whether the job is a running group that grows to `count` tasks and has room for them. Warns if it lacks room. */
 bool plan_growth(const struct node *node, uint64_t id, uint32_t count, struct buffer *out);
 /* Whether the old tasks of a group go on until the larger group of `job scale` has room. `job` may be NULL. */

@@ -351,6 +351,31 @@ void plan_warn_of_secrets(const struct node *node, const struct registration *re
 	buffer_finish(&why);
 }
 
+/* Whether the tasks of a job without `access` get a token with the role `write`, unless their node's options differ. */
+static bool writes_by_default(const struct job_settings *job)
+{
+	const struct isolation_settings *isolation = &job->isolation;
+	return job->access == ACCESS_UNSET && job->exec_count != 0 && !job->worker.enabled && job->keys.size == 0 &&
+	       isolation->user.size == 0 && !isolation_asks_for_sandbox(isolation);
+}
+
+void plan_warn_of_access(const struct node *node, const struct registration *registration, struct buffer *out)
+{
+	for (uint32_t i = 0; i < registration->count; i++) {
+		const struct definition *after = registration->entries[i].definition;
+		const struct definition *before = definition_in_effect(node->machine, after->name);
+		if (after->kind != DEFINITION_JOB || before == nullptr || before->kind != DEFINITION_JOB)
+			continue;
+		const struct job_settings *old = before->job, *new = after->job;
+		bool could = old->access == ACCESS_WRITE || (writes_by_default(old) && !old->has_limited_token);
+		if (could && new->has_limited_token && writes_by_default(new) && !new->isolation.trusted)
+			buffer_format(out,
+			              "warning: the tasks of job %.*s will no longer be able to register definitions or "
+			              "change jobs; if they need that, set `access = write`\n",
+			              SLICE_ARGS(after->name));
+	}
+}
+
 /* A worker job is explained by the newest of its builds that lacks a task. */
 static uint64_t job_to_explain(const struct node *node, uint64_t id)
 {

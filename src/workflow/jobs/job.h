@@ -206,6 +206,9 @@ struct job_settings {
 	struct slice refusal;   /* If the policy refuses a person's step, its task fails with this text. */
 	bool starts_once;       /* A task that is preempted or drained fails, instead of starting again. */
 	enum job_access access;
+	/* The job has no `access`, and is no older than FEATURE_TASK_LIMITS. If its node gives a task the role `write`,
+	 * node/api/access.c therefore refuses the requests that could get that task another secret. */
+	bool has_limited_token;
 	struct command_word *exec; /* at least one word; a parameter's name stands for its value */
 	uint32_t exec_count;
 	struct process_file *files;

@@ -1,6 +1,7 @@
 /* See trust.h. */
 #include "workflow/registry/trust.h"
 
+#include "records/version.h"
 #include "workflow/check/check_settings.h"
 #include "workflow/definitions/overrides.h"
 #include "workflow/registry/unit.h"
@@ -33,6 +34,7 @@ void trust_record(struct checker *checker, struct definition *definition)
 	definition->fingerprint ^= marks[isolation->registrar];
 	if (job == NULL || isolation->registrar == REGISTRAR_UNRECORDED)
 		return;
+	job->has_limited_token = job->access == ACCESS_UNSET && checker->version >= FEATURE_TASK_LIMITS;
 	if (isolation_is_required(isolation))
 		job_avoid_tag(&context, job, TAG_NO_ISOLATION);
 	if (!isolation_asks_for_sandbox(isolation)) /* Another registrar may give its tasks another user. */

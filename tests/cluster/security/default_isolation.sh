@@ -152,8 +152,9 @@ has "a pool owns the files of its calls" "$(ci run modes.flow key)" " $work_user
 # ---- The token of a task ----
 same "a task can write by default" "$(task ci '' 'clusterctl kv put key text >/dev/null && clusterctl kv get key')" text
 has "also over HTTP" "$(task ci '' 'echo "$CLUSTERD_URL ${CLUSTERD_SOCKET:-no socket}"')" "http://127.0.0.1:"
-has "and can register, as a writer" \
-	"$(task ci '' 'echo "job x { trusted = true exec = [\"true\"] }" >x.flow; clusterctl job run x.flow')" 'only `admin`'
+has "but cannot register" "$(task ci '' 'echo "workflow X() -> Int { 1 }" >x.flow; clusterctl run x.flow')" "access = write"
+has "access = write can, as a writer" \
+	"$(task ci 'access = write' 'echo "job x { trusted = true exec = [\"true\"] }" >x.flow; clusterctl job run x.flow')" 'only `admin`'
 has "access = read cannot write" "$(task ci 'access = read' 'clusterctl kv get key && clusterctl kv put key x')" "has the role read"
 has "access = view reads no key" "$(task ci 'access = view' 'clusterctl kv get key')" "has the role view"
 has "and is not told that there are no volumes" "$(task ci 'access = view' 'clusterctl volume list')" "has the role view"

@@ -192,6 +192,8 @@ static bool check_registration(const struct request *request, const Log__Entry *
 		bool plans_project = command->register_->project != NULL && body->project->dry_run;
 		if (code == 0 && command->register_->project == NULL && (body->plan || body->check_only))
 			registration_warn(node->machine, &registration, true, &diagnostics);
+		if (code == 0 && body->plan)
+			plan_warn_of_access(node, &registration, &diagnostics);
 		if (code == 0 && body->plan && body->n_secrets == 0)
 			plan_warn_of_secrets(node, &registration, &diagnostics);
 		if (code == 0 && (!body->plan || plans_project)) /* The plan of jobs lists their unplaced tasks. */

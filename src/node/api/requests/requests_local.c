@@ -1,3 +1,4 @@
+#include "node/api/access.h"
 #include "node/api/forward.h"
 #include "node/api/handlers.h"
 
@@ -33,9 +34,13 @@ static bool is_there(const struct request *request, uint64_t id)
 void request_to_named_node(const struct request *request)
 {
 	uint64_t id = request_named_node(request->message);
-	if (id == 0 || id == request->node->id)
+	bool is_from_peer = (request->connection & NODE_PEER_CONNECTION) != 0;
+	bool passes_server = access_needs_server(request);
+	if (passes_server && request->node->agent && !is_from_peer)
+		forward_request(request);
+	else if (id == 0 || id == request->node->id)
 		request_serve(request);
-	else if ((request->connection & NODE_PEER_CONNECTION) != 0)
+	else if (is_from_peer && (!passes_server || request->node->agent))
 		request_refuse(request, ERR_CONFLICT, "the request was addressed to a different node");
 	else if (is_there(request, id))
 		forward_to(request, id);
