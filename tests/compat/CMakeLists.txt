@@ -100,6 +100,7 @@ add_compat_test(running_logs running_logs.sh ${last} ${programs})
 add_compat_test(compose_mode compose_mode.sh ${programs})
 add_compat_test(left_volumes left_volumes.sh ${programs})
 add_compat_test(own_jobs own_jobs.sh ${programs})
+add_compat_test(task_tokens task_tokens.sh ${programs})
 set_tests_properties(compat/upgrade PROPERTIES TIMEOUT 1800 COST 200)
 set_tests_properties(compat/mixed_files compat/running_logs compat/scoped_commands compat/compose_mode compat/left_volumes
-  compat/own_jobs PROPERTIES TIMEOUT 1800 DEPENDS compat/upgrade)
+  compat/own_jobs compat/task_tokens PROPERTIES TIMEOUT 1800 DEPENDS compat/upgrade)

@@ -226,13 +226,17 @@ bool machine_unit_is_new(const struct machine *machine, uint64_t unit)
  * agent has no version, and replays nothing. */
 static int version_of_unit(const struct machine *machine, uint64_t unit, uint64_t *ret_version)
 {
-	uint64_t last_lenient = 0;
+	uint64_t last_lenient = 0, last_writing = 0;
 	int code = catalog_meta_number(machine->catalog, META_LAST_LENIENT_UNIT, &last_lenient);
+	if (code == 0)
+		code = catalog_meta_number(machine->catalog, META_LAST_WRITING_UNIT, &last_writing);
 	bool is_agent = machine->first_new_unit != 0;
 	if (!machine_unit_is_new(machine, unit))
 		*ret_version = FEATURE_CONTAINERS - 1;
 	else if (!is_agent && (machine->version < FEATURE_UNREADABLE_FIELDS || unit <= last_lenient))
 		*ret_version = FEATURE_UNREADABLE_FIELDS - 1;
+	else if (!is_agent && (machine->version < FEATURE_TASK_LIMITS || unit <= last_writing))
+		*ret_version = FEATURE_TASK_LIMITS - 1;
 	else
 		*ret_version = MACHINE_VERSION;
 	return code;

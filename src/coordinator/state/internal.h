@@ -190,6 +190,8 @@ int definitions_load(struct machine *machine, struct error *error);
 /* This key in `meta` holds the id of the last unit that was registered before FEATURE_UNREADABLE_FIELDS. Up to that
  * unit, `as` gives an unreadable field its default. */
 #define META_LAST_LENIENT_UNIT "last_lenient_unit"
+/* This key holds the id of the last unit from before FEATURE_TASK_LIMITS. The jobs up to that unit keep `write`. */
+#define META_LAST_WRITING_UNIT "last_writing_unit"
 int apply_register(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
 
 /* What definitions.c does for COMMAND_REGISTER: `ret_registration` is released by the caller when 0 comes back and nothing was refused,

@@ -571,6 +571,7 @@ int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const 
 	                        command->machine_version >= FEATURE_UNREADABLE_FIELDS;
 	bool gains_bridge = machine->version < FEATURE_KAFKA_BRIDGE && command->machine_version >= FEATURE_KAFKA_BRIDGE;
 	bool gains_events = machine->version < FEATURE_EVENT_LOG && command->machine_version >= FEATURE_EVENT_LOG;
+	bool gains_limits = machine->version < FEATURE_TASK_LIMITS && command->machine_version >= FEATURE_TASK_LIMITS;
 	bool gains_holds = machine->version < FEATURE_HELD_FAILURES && command->machine_version >= FEATURE_HELD_FAILURES;
 	if (machine->version < FEATURE_NORMAL_TEXT && command->machine_version >= FEATURE_NORMAL_TEXT)
 		machine->last_old_job = machine->next_job - 1;
@@ -593,6 +594,8 @@ int machine_apply(struct machine *machine, uint64_t index, uint64_t term, const 
 		noted = references_store_all(machine->catalog, machine->registry, machine->version);
 	if (noted == 0 && gains_unreadable && machine->next_unit > 1)
 		noted = catalog_meta_set_number(machine->catalog, META_LAST_LENIENT_UNIT, machine->next_unit - 1);
+	if (noted == 0 && gains_limits && machine->next_unit > 1)
+		noted = catalog_meta_set_number(machine->catalog, META_LAST_WRITING_UNIT, machine->next_unit - 1);
 	if (noted == 0 && gains_bridge && machine->history_seq > 0)
 		noted = catalog_meta_set_number(machine->catalog, META_LAST_OLD_EVENT, machine->history_seq);
 	if (noted == 0 && gains_events)
