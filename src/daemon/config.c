@@ -72,6 +72,9 @@ static const struct option options[] = {
          "bootstrap a cluster once N servers have found each other (without --join and --expect: a single-node cluster)"},
 	{"cluster", OPTION_TEXT, offsetof(struct config, cluster), 0, 0, "ID",
          "with an empty data directory, join only this cluster or one restored from it, and never bootstrap"},
+	{"remove-replaced", OPTION_DURATION, offsetof(struct config, remove_replaced), 1000, 1800000, "DURATION",
+         "remove a member without data that has been down this long, if --join no longer lists it and a new node has replaced it "
+         "(1s to 30m, default: never)"},
 	{"election-timeout", OPTION_DURATION, offsetof(struct config, election_timeout), NODE_ELECTION_MIN_MS, NODE_ELECTION_MAX_MS,
          "DURATION", "how long to wait for a member that does not respond; raise it on busy machines (250ms to 20s, default 250ms)"},
 	{"role", OPTION_ROLE, 0, 0, 0, "server|agent",

@@ -37,6 +37,7 @@ struct config {
 	size_t join_count;
 	long long expect;  /* servers that begin a cluster together; 0: not said */
 	char *cluster;     /* the id of the only cluster that an empty node joins; NULL: any */
+	msec remove_replaced; /* how long a replaced member is down before it is removed; 0: it stays */
 	char *salvage;     /* file to write what the directory holds to, and end; NULL: run a node */
 	char *kubernetes_mount; /* NULL: the usual directory */
 	char *secret_file; /* NULL: the user's own, and nobody but this machine */

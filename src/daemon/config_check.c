@@ -58,6 +58,15 @@ static int check_http(const struct config *config, struct error *error)
 	return code;
 }
 
+static bool has_changing_source(const struct config *config)
+{
+	for (size_t i = 0; i < config->join_count; i++) {
+		if (!discovery_is_fixed(config->join[i]))
+			return true;
+	}
+	return false;
+}
+
 int config_check(const struct config *config, struct error *error)
 {
 	int code = address_check(config->listen, error);
@@ -94,5 +103,8 @@ int config_check(const struct config *config, struct error *error)
 	if (config->agent && config->join_count == 0)
 		return error_set(error, ERR_INVALID,
 		                 "an agent needs a cluster to join; set join to the address of one of its nodes");
+	if (config->remove_replaced != 0 && !has_changing_source(config))
+		return error_set(error, ERR_INVALID,
+		                 "remove-replaced needs a source of the members; set join to dns:, file: or k8s:");
 	return check_secret(config, error);
 }

@@ -19,6 +19,7 @@
 
 #define IDLE_MS 500
 #define RESTART_MS 1000
+#define SUCCESSORS_MS 500
 #define ROOM_MS 5000 /* tasks and other programs fill the disk, too */
 
 /* --- turns --------------------------------------------------------------------------------------------------------- */
@@ -40,11 +41,29 @@ static void set_node_timer(struct host *host)
 	loop_timer_set(host->node_timer, deadline);
 }
 
+/* Gossip causes several turns in each second, so this needs no timer. */
+static void review_successors(struct host *host)
+{
+	const char *listed[PLACES_MAX];
+	if (host->successors.delay == 0 || host->stopping || loop_now(host->loop) < host->next_successor_review)
+		return;
+	host->next_successor_review = loop_now(host->loop) + SUCCESSORS_MS;
+	const struct places *places = discovery_complete_answer(host->discovery);
+	if (places == nullptr)
+		return;
+	for (size_t i = 0; i < places->count; i++)
+		listed[i] = places->places[i].address;
+	const char *removed = successors_review(&host->successors, host->node, listed, places->count);
+	if (removed != nullptr)
+		log_write(LOG_INFO, "discovery", "removed the member %s, which a new node has replaced", removed);
+}
+
 static void turn_end(void *context)
 {
 	struct host *host = context;
 	upkeep_turn(&host->upkeep);
 	host_report_copies(host);
+	review_successors(host);
 	node_turn(host->node);
 	file_keeper_turn(host->file_keeper);
 	tidings_turn(&host->tidings, host->node);

@@ -34,6 +34,7 @@
 #include "daemon/usage/usage_service.h"
 #include "daemon/zones.h"
 #include "discovery/discovery.h"
+#include "node/successors.h"
 #include "extension/extensions.h"
 #include "http/http.h"
 #include "net/loop.h"
@@ -108,6 +109,8 @@ struct host {
 	struct histogram apply_times;
 	struct upkeep upkeep;
 	struct tidings tidings;
+	struct successors successors;
+	msec next_successor_review;
 	struct error failure; /* what ended the node; code 0: nothing did */
 };
 

@@ -267,6 +267,7 @@ static int open_all(struct host *host, struct error *error)
 	if (code != 0)
 		return code;
 	service_set_node(network_service(host->network), host->node);
+	host->successors = (struct successors){.delay = config->remove_replaced, .is_new = node_cluster_id(host->node)[0] == '\0'};
 	host->upkeep = (struct upkeep){.disk = host->disk, .catalog = host->catalog, .node = host->node};
 	host->upkeep.fills_disk = host->config->fill_disk;
 	host_open_extensions(host, &node);

@@ -35,6 +35,12 @@ bool discovery_is_local(const char *source)
 	return kind == &source_name && strncmp(text, "localhost:", strlen("localhost:")) == 0;
 }
 
+bool discovery_is_fixed(const char *source)
+{
+	const char *text;
+	return source_kind_of(source, &text) == &source_fixed;
+}
+
 static void changed(void *context)
 {
 	struct discovery *discovery = context;
@@ -109,6 +115,16 @@ static void print_source(const struct source *source, struct buffer *out)
 	buffer_format(out, "],\"looks\":%" PRIu64 ",\"errors\":%" PRIu64 ",\"problem\":", source->looks, source->errors);
 	json_quote(out, slice_of(source->problem.code != 0 ? source->problem.text : ""));
 	buffer_append_char(out, '}');
+}
+
+const struct places *discovery_complete_answer(const struct discovery *discovery)
+{
+	for (size_t i = 0; i < discovery->source_count; i++) {
+		const struct source *source = &discovery->sources[i];
+		if (source->problem.code != 0 || source->places.count == 0 || source->places.left_out > 0)
+			return nullptr;
+	}
+	return discovery->told.left_out == 0 ? &discovery->told : nullptr;
 }
 
 const char *discovery_failure(struct discovery *discovery)

@@ -6,8 +6,8 @@
  *   file:PATH                    a file with an address a line
  *   k8s:SERVICE[.NAMESPACE][:PORT]   what is ready behind a service of Kubernetes
  *
- * What is found is what a node may join by, and nothing else: nobody is removed by no longer being found. A look that fails is counted and
- * told to people, and what the source found before stays. Nothing here blocks the loop. */
+ * A node joins by what is found. Only the option remove-replaced draws a conclusion from a member's absence.
+ * A look that fails is counted and told to people, and what the source found before stays. Nothing here blocks the loop. */
 #ifndef CLUSTERD_DISCOVERY_DISCOVERY_H
 #define CLUSTERD_DISCOVERY_DISCOVERY_H
 
@@ -37,11 +37,15 @@ typedef void discovery_found(void *context, const struct places *places);
 int discovery_check(const char *source, struct error *error);
 /* Whether all that it can find are addresses of this machine, as far as can be told without asking anybody. */
 bool discovery_is_local(const char *source);
+/* Returns whether it is a numeric address, which lists the same node for ever. */
+bool discovery_is_fixed(const char *source);
 /* ERR_INVALID, ERR_LIMIT: of a source. */
 int discovery_create(struct loop *loop, const struct discovery_options *options, discovery_found *found, void *context,
                      struct discovery **ret_discovery, struct error *error);
 void discovery_destroy(struct discovery *discovery); /* waits for nothing; NULL is fine */
 void discovery_start(struct discovery *discovery);
+/* Returns what all sources list, or nullptr if the last answer of one of them has failed, was empty or was cut short. */
+const struct places *discovery_complete_answer(const struct discovery *discovery);
 /* The first source whose last lookup has failed, and why; "" if there is none. Valid until the next call. */
 const char *discovery_failure(struct discovery *discovery);
 /* Appends ,"discovery_errors":N,"discovery":[{"source":…,"found":[…],"looks":N,"errors":N,"problem":…},…]. */

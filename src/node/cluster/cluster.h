@@ -123,6 +123,7 @@ bool cluster_is_learner(const struct node *node, uint64_t id);                  
 const char *cluster_problem(const struct node *node, uint64_t leader, struct error *ret_problem); /* see node_problem */
 void cluster_print_members(struct node *node, uint64_t leader, struct buffer *out); /* a JSON array */
 void cluster_print_backups(const struct node *node, struct buffer *out);            /* likewise */
+bool cluster_was_removed(const struct node *node, const struct gossip_member *member); /* so `member list` omits it */
 /* "": the name is not known, or `id` is 0. */
 const char *cluster_member_name(const struct node *node, uint64_t id);
 

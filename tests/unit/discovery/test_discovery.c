@@ -589,6 +589,50 @@ static void who_cannot_be_reached_or_speaks_no_tls_is_an_error(void **state)
 	close(listener);
 }
 
+static void ignore_places(void *context, const struct places *places)
+{
+	(void)context;
+	(void)places;
+}
+
+static void stop_loop(void *context)
+{
+	loop_stop(context);
+}
+
+/* Runs the loop until the answer is complete, or is not. */
+static void await_answer(struct discovery *discovery, bool is_complete)
+{
+	struct loop_timer *timer = loop_timer_create(loop, stop_loop, loop);
+	for (msec ends = loop_now(loop) + DEADLINE_MS; (discovery_complete_answer(discovery) != nullptr) != is_complete;) {
+		assert_true(loop_now(loop) < ends);
+		loop_timer_set(timer, loop_now(loop) + 10);
+		loop_run(loop);
+	}
+	loop_timer_destroy(timer);
+}
+
+static void a_failed_or_empty_source_makes_the_answer_incomplete(void **state)
+{
+	char file[128];
+	struct discovery *discovery;
+	(void)state;
+	snprintf(file, sizeof file, "file:%s/list", directory);
+	const struct discovery_options options = {.sources = (const char *[]){"127.0.0.1:1", file}, .source_count = 2};
+	put("list", "127.0.0.1:2\n");
+	assert_int_equal(discovery_create(loop, &options, ignore_places, nullptr, &discovery, &error), 0);
+	discovery_start(discovery);
+	await_answer(discovery, true);
+	assert_int_equal(discovery_complete_answer(discovery)->count, 2);
+	take_away("list");
+	await_answer(discovery, false);
+	put("list", "127.0.0.1:2\n");
+	await_answer(discovery, true);
+	put("list", "");
+	await_answer(discovery, false);
+	discovery_destroy(discovery);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -599,6 +643,7 @@ int main(void)
 		TEST(what_is_under_way_is_given_up),
 		TEST(all_addresses_of_a_name_are_found),
 		TEST(files_are_read_again_however_they_change),
+		TEST(a_failed_or_empty_source_makes_the_answer_incomplete),
 		TEST(slices_are_asked_for_and_their_changes_are_seen),
 		TEST(endpoints_are_asked_for_where_there_are_no_slices),
 		TEST(errors_of_the_api_are_counted_and_change_nothing),
