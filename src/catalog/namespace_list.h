@@ -1,4 +1,4 @@
-/* How the rows of each table lead to a namespace, for viewer_views.c.
+/* How the rows of each table lead to a namespace, for viewer_views.c and namespace_rows.c.
  *
  *   X(table, link, columns that are stored names, columns that mention such names, whether it is about all work)
  *

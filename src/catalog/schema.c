@@ -52,6 +52,7 @@
 #include "catalog/schema13/value_types.h"
 #include "catalog/schema14/call_values.h"
 #include "catalog/schema14/event_log.h"
+#include "catalog/schema14/namespace_deletion.h"
 
 #include <assert.h>
 
@@ -568,6 +569,7 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	/* 14. Nothing new that servers compare is written until the cluster uses state machine version 13. */
 	SCHEMA_14_CALL_VALUES
 	SCHEMA_14_EVENT_LOG
+	SCHEMA_14_NAMESPACE_DELETION
 	"ALTER TABLE quota ADD COLUMN max_priority INTEGER;"
 	"CREATE INDEX pi_instance_waiting ON pi_instance (process, phase) WHERE " SQL_INSTANCE_WAITS ";"
 };

@@ -114,6 +114,7 @@
 	HASHED("event_subscriber", "process", "Programs that have declared workflows with events") \
 	HASHED("event", "id", "Emitted events") \
 	HASHED("event_receipt", "instance, ref, event", "Instances that events have started or reached") \
+	HASHED("namespace_deletion", "name", "Internal: the latest deletion of each name of a namespace") \
 	OTHER("active_ingress", "The job of the ingress, while it is active") \
 	OTHER("applied_revision", "Outcomes of the revisions of applied projects") \
 	OTHER("attempt_usage", "CPU and memory used by attempts", "attempt") \

@@ -2,6 +2,7 @@
  * asks for it. Those ports are remembered, because tasks outlive the daemon. */
 #include "daemon/host_internal.h"
 
+#include "base/memory.h"
 #include "os/file.h"
 #include "os/file_glob.h"
 #include "records/namespace.h"
@@ -10,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #define TASK_PORT_FILE "task-dns-port" /* Outside `default`, a dot and the namespace follow. */
 
@@ -41,6 +43,16 @@ const char *host_dns_for_router(struct host *host)
 	if (address == NULL && task_address(host, SLICE(""), &address, &error) != 0)
 		log_write(LOG_WARNING, "dns", "tasks in networks cannot resolve names in `clusterd`: %s", error.text);
 	return address;
+}
+
+bool host_close_dns_of(struct host *host, const char *namespace)
+{
+	if (!dns_close_for_tasks(host->dns, slice_of(namespace)))
+		return false;
+	char *path = mem_format("%s/" TASK_PORT_FILE ".%s", host->config->data_dir, namespace);
+	unlink(path);
+	mem_free(path);
+	return true;
 }
 
 static void reopen_port(struct host *host, const char *path)

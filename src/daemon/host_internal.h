@@ -71,6 +71,7 @@ struct host {
 	struct http *http; /* NULL with --http off */
 	struct dns *dns; /* NULL without --dns */
 	struct router_control *router;
+	struct namespace_removal *removal; /* NULL unless the files of a namespace are being removed */
 	struct doctor *doctor;
 	struct other_disks *other_disks; /* NULL until the first look for faults */
 	struct disk_users *disk_users;   /* likewise */
@@ -121,6 +122,12 @@ void host_close(struct host *host);
 /* host_dns.c */
 int host_open_dns(struct host *host, uint64_t seed, struct error *error);
 const char *host_dns_for_router(struct host *host); /* opens a port if there is no --dns; NULL: that has failed */
+bool host_close_dns_of(struct host *host, const char *namespace); /* false: it must be called again */
+
+/* host_namespaces.c has the functions of node_host.namespaces. */
+uint64_t host_cleaned_until(void *context);
+bool host_clean_namespace(void *context, const char *name, uint64_t stamp);
+void host_close_removal(struct host *host);
 
 /* host_http.c */
 int host_open_http(struct host *host, uint64_t node_id, struct error *error);

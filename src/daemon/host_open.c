@@ -303,6 +303,7 @@ void host_close(struct host *host)
 	host->file_keeper = NULL;
 	log_service_destroy(host->logs);
 	host->logs = NULL;
+	host_close_removal(host);
 	usage_service_destroy(host->usage);
 	host->usage = NULL;
 	gatherer_destroy(host->gatherer);

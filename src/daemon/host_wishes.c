@@ -552,6 +552,7 @@ const struct node_host host_wishes = {
 	.tasks.report_all = host_tasks_report_all,
 	.tasks.list_volumes = host_list_volumes,
 	.tasks.supersede_volume = host_supersede_volume,
+	.namespaces = {host_cleaned_until, host_clean_namespace},
 	.tasks.retire_volume = host_retire_volume,
 	.tasks.set_network = host_set_network,
 	.process.save_identity = host_save_identity,

@@ -183,6 +183,7 @@ static int apply_entry(struct node *node, uint64_t index, uint64_t term, struct 
 	/* The command lies in the arena, which those who are told below may use. */
 	enum command_kind kind = command_kind(command);
 	bool has_parts = command->n_parts > 0;
+	bool revokes_tokens = kind == COMMAND_DELETE_NAMESPACE && !command->delete_namespace->continues;
 	bool changes_members = kind == COMMAND_CONFIGURATION || kind == COMMAND_NODE ||
 	                       (kind == COMMAND_JOB_CONTROL &&
 	                        (command->job_control->action == JOB_ACTION_END_AWAITING ||
@@ -193,7 +194,8 @@ static int apply_entry(struct node *node, uint64_t index, uint64_t term, struct 
 	if (code == 0 && kind == COMMAND_STORED_FILES)
 		uploads_recorded(node, index);
 	if (code == 0 &&
-	    (kind == COMMAND_TOKEN || kind == COMMAND_REENCRYPT || kind == COMMAND_CORRECT_CLOCK || has_parts))
+	    (kind == COMMAND_TOKEN || kind == COMMAND_REENCRYPT || kind == COMMAND_CORRECT_CLOCK || has_parts ||
+	     revokes_tokens))
 		tokens_changed(node);
 	if (code == 0 && kind == COMMAND_COMPARE)
 		node->apply->compare_due = index;

@@ -27,6 +27,8 @@ static void call_has_changed(struct node *node, const struct effect *effect)
 		node_calls_abandoned(node, call);
 	else if (effect->kind == EFFECT_HIT_APPLIED)
 		calls_hit_applied(node, effect->instance, effect->ref);
+	else if (node->ready && node->leader && effect->kind == EFFECT_FAILING)
+		node_calls_failing(node, effect->instance);
 	else if (node->ready && node->leader)
 		node_calls_ready(node, effect->instance, effect->ref);
 }
@@ -73,11 +75,8 @@ static void carry_out(struct node *node, const struct effect *effect)
 	case EFFECT_CALL_CLOSED:
 	case EFFECT_CALL_ABANDONED:
 	case EFFECT_HIT_APPLIED:
-		call_has_changed(node, effect);
-		break;
 	case EFFECT_FAILING:
-		if (node->ready && node->leader)
-			node_calls_failing(node, effect->instance);
+		call_has_changed(node, effect);
 		break;
 	case EFFECT_PAUSE_CHANGED:
 	case EFFECT_PROCESS_PAUSE_CHANGED:
@@ -137,6 +136,9 @@ static void carry_out(struct node *node, const struct effect *effect)
 	case EFFECT_VOLUME_LEFT:
 	case EFFECT_VOLUME_CHOSEN:
 		placing_effect(node, effect);
+		break;
+	case EFFECT_NAMESPACE_EMPTIED:
+		deletions_emptied(node, text_slice(effect->key));
 		break;
 	case EFFECT_NODE_CHANGED:
 		member_has_changed(node, effect);

@@ -174,3 +174,18 @@ void node_measure_backlogs(struct node *node)
 		named->queued += facts->queued;
 	}
 }
+
+void metrics_forget_namespace(struct node_metrics *metrics, struct slice prefix)
+{
+	struct named_metrics **const tables[] = {&metrics->by_workflow, &metrics->by_step, &metrics->by_run,
+	                                         &metrics->by_wait, &metrics->by_backlog};
+	struct named_metrics *one, *next;
+	for (size_t i = 0; i < sizeof tables / sizeof *tables; i++) {
+		HASH_ITER (hh, *tables[i], one, next) {
+			if (!name_has_prefix(slice_of(one->name), prefix))
+				continue;
+			HASH_DELETE(hh, *tables[i], one);
+			mem_free(one);
+		}
+	}
+}

@@ -83,5 +83,6 @@ bool node_visit_problems(const struct node *node, void (*each)(void *context, co
 void metrics_finish(struct node_metrics *metrics);
 void metrics_count_command(struct node *node, const Log__Entry *command);
 void metrics_count_effect(struct node *node, const struct effect *effect);
+void metrics_forget_namespace(struct node_metrics *metrics, struct slice prefix);
 
 #endif

@@ -76,6 +76,7 @@ int node_create(const struct node_config *config, struct catalog *catalog, const
 	node->apply = apply_create(machine_applied_index(machine));
 	node->placing = placing_create(config->seed);
 	node->tasks = tasks_create();
+	node->deletions = deletions_create(node);
 	api_create(node, config);
 	calls_create(node, config);
 	code = cluster_create(node, config, error);
@@ -97,6 +98,7 @@ void node_destroy(struct node *node)
 	api_destroy(node);
 	placing_destroy(node->placing);
 	tasks_destroy(node);
+	mem_free(node->deletions);
 	problems_forget(node);
 	metrics_finish(&node->metrics);
 	mentioned_hashes_finish(&node->mentioned);
@@ -294,6 +296,8 @@ void node_turn(struct node *node)
 	if (!node->failed)
 		tasks_turn(node);
 	if (!node->failed)
+		deletions_turn(node);
+	if (!node->failed)
 		supply_turn(node, now);
 	if (!node->failed && node->leader && !node->installing)
 		lead(node);
@@ -321,7 +325,7 @@ msec node_deadline(const struct node *node)
 	deadline = msec_earlier(deadline, msec_earlier(calls_deadline(node, now), placing_deadline(node)));
 	deadline = msec_earlier(deadline, msec_earlier(api_deadline(node), tasks_deadline(node)));
 	deadline = msec_earlier(deadline, msec_earlier(problems_deadline(node), projects_deadline(node)));
-	deadline = msec_earlier(deadline, bulk_deadline(node));
+	deadline = msec_earlier(deadline, msec_earlier(bulk_deadline(node), deletions_deadline(node)));
 	if (apply_deadline(node) > now) /* else node_applies */
 		deadline = msec_earlier(deadline, apply_deadline(node));
 	if (!node->installing)

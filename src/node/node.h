@@ -240,6 +240,15 @@ struct node_host {
 		const char *(*set_network)(void *context, struct slice map, uint16_t *ret_port);
 	} tasks;
 
+	/* The files of deleted namespaces. Both functions may be NULL. */
+	struct {
+		/* Returns the stamp that `clean` has last completed, or UINT64_MAX if it has never completed. */
+		uint64_t (*cleaned_until)(void *context);
+		/* Ends what is left of the namespace's work, removes its files, and stores the stamp. It is called again until
+		 * it returns true. With an empty name, it only stores the stamp. */
+		bool (*clean)(void *context, const char *name, uint64_t stamp);
+	} namespaces;
+
 	/* Container images; all may be NULL. `secrets` is a bundle with the registry's credentials, or empty. */
 	struct {
 		/* Then node_image_resolved. */

@@ -52,6 +52,7 @@ struct node {
 	msec projects_at;        /* projects, on the leader: when to look at the steps that wait */
 	uint64_t projects_awaited; /* the stamp of the last command that it proposed for them */
 	struct calls *calls;
+	struct deletions *deletions; /* jobs, of namespaces */
 	struct cluster *cluster;
 	struct replica *replica;
 	struct problem_watch *problems; /* on the leader */

@@ -33,6 +33,11 @@ static inline bool names_share_namespace(struct slice one, struct slice other)
 	return slice_equal(name_prefix(one), name_prefix(other));
 }
 
+static inline bool name_has_prefix(struct slice stored, struct slice prefix)
+{
+	return slice_equal(name_prefix(stored), prefix);
+}
+
 /* Returns a terminated copy with the prefix, or `name` itself if either is empty. */
 struct slice name_with_prefix(struct arena *arena, struct slice prefix, struct slice name);
 /* Returns `text` itself if it does not begin with the prefix. */

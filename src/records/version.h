@@ -236,6 +236,7 @@ enum {
 	FEATURE_FAILED_TYPES = 13, /* A failure handler gets the types of the failed instance's arguments. */
 	FEATURE_TEAM_QUOTAS = 13,  /* A namespace can have a quota. */
 	FEATURE_KEPT_HOSTS = 13,   /* A stopped project keeps the hosts of its routes from other namespaces. */
+	FEATURE_FULL_DELETE = 13,  /* Deleting a namespace removes all that it has, and frees its name. */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

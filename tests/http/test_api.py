@@ -153,6 +153,13 @@ class Api(NodeTest):
         actions = [row["action"] for row in self.node.get("/v1/audit?token=cluster")["items"]]
         self.assertEqual(actions[-2:], ["token create", "token revoke"])
 
+    def test_namespace_deletion(self) -> None:
+        self.refused(404, "not_found", "DELETE", "/v1/namespaces/preview")
+        self.node.ok("PUT", "/ns/preview/v1/kv/a", b"1")
+        self.assertEqual(self.node.ok("DELETE", "/v1/namespaces/preview?dry_run=true")["content"]["keys"], 1)
+        self.refused(409, "conflict", "DELETE", "/v1/namespaces/preview")
+        self.assertEqual(self.node.ok("DELETE", "/v1/namespaces/preview?with_content=true"), {"deleting": True})
+
     def test_static_files(self) -> None:
         for path in ("/", "/ui"):
             self.assertEqual(self.node.request("GET", path, None, {"Authorization": None}).headers["Location"], "ui/")

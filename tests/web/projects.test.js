@@ -199,6 +199,18 @@ it("shows only the namespace that its menu chooses", async () => {
   await shows("copy( Unplaceable)?", "web .* copy_web.* 0");
 });
 
+it("deletes the chosen namespace after showing what it has", async () => {
+  await run("--namespace", "preview", "kv", "put", "a", "b");
+  await page.reload();
+  await Promise.all([page.waitForEvent("load"), page.getByLabel("Namespace").selectOption("preview")]);
+  await page.getByRole("button", { name: "Delete namespace…" }).click();
+  await page.getByRole("dialog").getByText("Keys", { exact: true }).waitFor();
+  const confirm = page.getByRole("dialog").getByRole("button", { name: "Delete namespace" });
+  await Promise.all([page.waitForEvent("load"), confirm.click()]);
+  while ((await run("namespace", "list")).includes("preview")) await page.waitForTimeout(50);
+  await Promise.all([page.waitForEvent("load"), page.getByLabel("Namespace").selectOption("staging")]);
+});
+
 it("does not tell a confined administrator that the cluster has no backups", async () => {
   await open("Backups");
   await page.getByText("No backups are scheduled").waitFor();

@@ -319,8 +319,8 @@ export const post = (route, body = "", query = {}, key, exact) => change("POST",
 /** @param {string} route @param {string} body JSON text. */
 export const put = (route, body) => change("PUT", route, body, {});
 
-/** @param {string} route */
-export const remove = (route) => change("DELETE", route, "", {});
+/** @param {string} route @param {Query} [query] */
+export const remove = (route, query = {}) => change("DELETE", route, "", query);
 
 /** Stores a file and returns its File value. @param {File} file @param {AbortSignal} signal */
 export async function upload(file, signal) {

@@ -9,6 +9,7 @@ import { table } from "../components/table.js";
 import { badge, card, changeLink, clip, empty, muted, pageHeader } from "../components/widgets.js";
 import { loadActivity, rangeLinks, seriesOf } from "./activity.js";
 import { CALL_STATE } from "./instance_timeline.js";
+import { deleteNamespaceButton } from "./namespace.js";
 import { drainNotices } from "./node.js";
 import { problemRow } from "./problems.js";
 import { recentKills } from "./usage.js";
@@ -168,7 +169,9 @@ function problemsCard({ status: { node, ready, problem }, members }, problems) {
 export function overviewPage(view) {
   const load = () => Promise.all([loadCluster(), loadActivity(view, false), sql(PROBLEMS)]);
   return [
-    pageHeader("Overview", { actions: changeLink("Start workflow", href(["start"]), "primary") }),
+    pageHeader("Overview", {
+      actions: [deleteNamespaceButton(view), changeLink("Start workflow", href(["start"]), "primary")],
+    }),
     ...(seesValues() ? [recentKills(view)] : []),
     drainNotices(view),
     live(view, load, ([cluster, rate, problems]) => [

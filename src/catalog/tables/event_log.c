@@ -81,12 +81,6 @@ int catalog_event_next_whole(struct catalog *catalog, struct event_address addre
 	return STATEMENT_NUMBER(catalog, STATEMENT_EVENT_NEXT_WHOLE, ret_id, ADDRESS(address), sql_number(after));
 }
 
-int catalog_events_delete_namespace(struct catalog *catalog, struct slice name)
-{
-	int result = STATEMENT_RUN(catalog, STATEMENT_NAMESPACE_RECEIPTS, sql_name(name));
-	return result != 0 ? result : STATEMENT_RUN(catalog, STATEMENT_NAMESPACE_EVENTS, sql_name(name));
-}
-
 /* --- receipts --- */
 
 int catalog_receipt_put(struct catalog *catalog, struct event_receipt receipt)

@@ -41,7 +41,6 @@ int catalog_merge_put(struct catalog *catalog, uint64_t instance, uint64_t next_
 int catalog_merges_undo(struct catalog *catalog, uint64_t instance);
 /* Finds the first event after the id `after` that has not expired, or else 0. */
 int catalog_event_next_whole(struct catalog *catalog, struct event_address address, uint64_t after, uint64_t *ret_id);
-int catalog_events_delete_namespace(struct catalog *catalog, struct slice name);
 
 /* An instance has had an event if it has a receipt with one of the first four roles. */
 enum event_role {

@@ -24,7 +24,6 @@
 #define OLDEST_EVENTS(state) \
 	"SELECT id, time_ms, next_instance FROM event INDEXED BY event_state WHERE state = '" state "' AND held_ms IS NULL" \
 	" ORDER BY id LIMIT 1"
-#define EVENTS_OF_NAMESPACE " FROM event WHERE name >= ?1 || '~' AND name < ?1 || char(127)"
 
 #define EVENT_STATEMENTS(X) \
 	X(STATEMENT_EVENT_INSERT, "INSERT INTO event (id, name, key, time_ms, sender, sender_instance, state, position," \
@@ -95,9 +94,7 @@
 	  " CROSS JOIN pi_instance ON id = instance WHERE first_origin IS NOT NULL AND first_origin < ?1" \
 	  " AND (finished_ms IS NULL OR state = 'failed') ORDER BY first_origin LIMIT 1))") \
 	X(STATEMENT_EVENT_DELETE, "DELETE FROM event WHERE id = ?1") \
-	X(STATEMENT_RECEIPTS_DELETE, "DELETE FROM event_receipt WHERE event = ?1 AND role <> 'offered'") \
-	X(STATEMENT_NAMESPACE_RECEIPTS, "DELETE FROM event_receipt WHERE event IN (SELECT id" EVENTS_OF_NAMESPACE ")") \
-	X(STATEMENT_NAMESPACE_EVENTS, "DELETE" EVENTS_OF_NAMESPACE)
+	X(STATEMENT_RECEIPTS_DELETE, "DELETE FROM event_receipt WHERE event = ?1 AND role <> 'offered'")
 /* clang-format on */
 
 #endif

@@ -287,7 +287,7 @@ int catalog_changes(struct catalog *catalog, uint64_t seq, struct key_selection 
 		struct catalog_change change = {.key = row,
 		                                .seq = column_number(statement, column),
 		                                .bytes = column_number(statement, column + 1)};
-		result = each(context, &change);
+		result = row.key.size != 0 ? each(context, &change) : 0; /* A deleted namespace leaves empty changes. */
 		if (result != 0)
 			break;
 		if (!key_is_selected(wanted, row.key))

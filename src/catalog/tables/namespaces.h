@@ -7,6 +7,7 @@
 #include "records/namespace.h"
 
 #define FOREIGN_TEXT "a key, queue or topic cannot begin with %.*s, which is the prefix of another namespace"
+#define LEFT_DEFINITIONS "definitions of a deleted namespace" /* Release 0.11 has left them. */
 
 /* clang-format off */
 #define HAS_PREFIX(column) "(" column " >= ?1 || '~' AND " column " < ?1 || char(127))"
@@ -17,6 +18,7 @@
 	" UNION ALL " ANY_WITH_PREFIX("queue limits", "queue_limit", "name") \
 	" UNION ALL " ANY_WITH_PREFIX("queues", "pi_instance", "queue") \
 	" UNION ALL " ANY_WITH_PREFIX("instances", "pi_instance", "key")
+#define DELETION_ROW "SELECT name, state, stamp, next_unit, emptied_ms FROM namespace_deletion"
 #define NAMESPACE_STATEMENTS(X) \
 	X(STATEMENT_NAMESPACE_READ, "SELECT coalesce(unix_user, '') FROM namespace WHERE name = ?1") \
 	X(STATEMENT_NAMESPACE_ANY, "SELECT 1 FROM namespace WHERE name > ?1") \
@@ -29,7 +31,7 @@
 	  " AND NOT EXISTS (" ANY_WITH_PREFIX("", "process", "name") ")" \
 	  " UNION ALL " ANY_WITH_PREFIX("secrets", "secret", "name") \
 	  " UNION ALL " ANY_WITH_PREFIX("volumes", "volume", "job") \
-	  " UNION ALL " ANY_WITH_PREFIX("definitions of a deleted namespace", "process", "name") \
+	  " UNION ALL " ANY_WITH_PREFIX(LEFT_DEFINITIONS, "process", "name") \
 	  " AND ?1 NOT GLOB '" NAMESPACE_OF_PERSON "*'" \
 	  " LIMIT 1") \
 	X(STATEMENT_NAMESPACE_CONTENT, TEXTS_WITH_PREFIX \
@@ -39,6 +41,13 @@
 	  " UNION ALL " ANY_WITH_PREFIX("volumes", "volume", "job") \
 	  " UNION ALL " ANY_WITH_PREFIX("volumes", "volume", "name") \
 	  " UNION ALL SELECT 'tokens' FROM token WHERE namespace = ?1 LIMIT 1") \
+	X(STATEMENT_DELETION_READ, DELETION_ROW " WHERE name = ?1") \
+	X(STATEMENT_DELETION_AFTER, DELETION_ROW " WHERE stamp > ?1 ORDER BY stamp LIMIT 1") \
+	X(STATEMENT_DELETION_NEXT_OPEN, DELETION_ROW " WHERE state <> 'finished' ORDER BY name <= ?1, name LIMIT 1") \
+	X(STATEMENT_DELETION_PUT, "REPLACE INTO namespace_deletion (name, state, stamp, next_unit, emptied_ms)" \
+	  " VALUES (?1, ?2, ?3, ?4, ?5)") \
+	X(STATEMENT_DELETIONS_SUMMARY, "SELECT count(*) FILTER (WHERE state <> 'finished'), max(stamp)," \
+	  " max(stamp) FILTER (WHERE state <> 'emptied') FROM namespace_deletion") \
 	X(STATEMENT_SHARED_VOLUME, \
 	  "SELECT v.value || ' belongs to the project ' || p.name FROM project AS p, json_each(nullif(p.volumes, '')) AS v" \
 	  " WHERE p.name <> ?1 AND substr(p.name, 1, instr(p.name, '~')) = substr(?1, 1, instr(?1, '~'))" \

@@ -135,7 +135,7 @@ void dispatch_review_secrets(struct dispatch *dispatch)
 {
 	struct place *place;
 	for (struct waiting *queue = dispatch->queues; queue != NULL; queue = queue->hh.next) {
-		if (queue->process->settings.secrets.count == 0)
+		if (queue->process->settings.secrets.count == 0 && queue->namespace->prefix[0] == '\0')
 			continue;
 		queue->place_count = 0;
 		TAILQ_FOREACH(place, &dispatch->places, link) {
@@ -609,21 +609,30 @@ void dispatch_postpone(struct dispatch *dispatch, struct call_id call, msec dead
 	work_set_deadline(dispatch, work_find(dispatch, call.instance, call.ref), deadline, expiry);
 }
 
-void dispatch_clear(struct dispatch *dispatch)
+void dispatch_drop_queues(struct dispatch *dispatch, const struct namespace_queues *only)
 {
 	struct work *work;
 	struct work *next_work;
 	struct waiting *queue;
 	struct waiting *next_queue;
-	HASH_ITER(hh, dispatch->works, work, next_work)
-		work_release(dispatch, work);
+	HASH_ITER(hh, dispatch->works, work, next_work) {
+		if (only == NULL || work->queue->namespace == only)
+			work_release(dispatch, work);
+	}
 	HASH_ITER(hh, dispatch->queues, queue, next_queue) {
+		if (only != NULL && queue->namespace != only)
+			continue;
 		dispatch_queue_enter(dispatch, queue, QUEUE_EMPTY);
 		HASH_DELETE(hh, dispatch->queues, queue);
 		heap_finish(&queue->lanes);
 		mem_free(queue->places);
 		mem_free(queue);
 	}
+}
+
+void dispatch_clear(struct dispatch *dispatch)
+{
+	dispatch_drop_queues(dispatch, NULL);
 	namespace_queues_clear(dispatch);
 	limits_clear(dispatch);
 }

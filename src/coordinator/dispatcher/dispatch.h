@@ -90,6 +90,10 @@ struct place *dispatch_place_add(struct dispatch *dispatch, enum place_kind kind
  * dispatch_review_secrets. Without a check, secrets are ignored. */
 typedef bool dispatch_secrets_check(void *context, const struct place *place, const struct definition *process);
 void dispatch_check_secrets(struct dispatch *dispatch, dispatch_secrets_check *check, void *context);
+/* A place gets the calls of a namespace other than `default` only if `check` agrees. It has the same context. */
+void dispatch_check_namespaces(struct dispatch *dispatch, dispatch_secrets_check *check);
+/* Drops every pointer to the definitions of a deleted namespace, whose pools must be gone. */
+void dispatch_forget_namespace(struct dispatch *dispatch, struct slice prefix);
 void dispatch_review_secrets(struct dispatch *dispatch);
 /* Whether the node can compile the process, and has every tag that it requires and none that it excludes ("!old"). */
 bool dispatch_site_matches(const struct place_site *site, const struct definition *process);

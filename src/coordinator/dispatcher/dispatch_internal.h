@@ -135,7 +135,7 @@ struct dispatch {
 	msec paced_until;      /* when instances that dispatch_pacing.c holds back may begin, or MSEC_NEVER */
 	bool holds_priorities; /* A namespace may have a `lowest_priority`. */
 	bool recovering;
-	dispatch_secrets_check *secrets_check;
+	dispatch_secrets_check *secrets_check, *namespace_check;
 	void *secrets_context;
 	uint32_t waiting_count;
 	uint32_t running_count;
@@ -159,6 +159,7 @@ void runnable_note_turn(struct dispatch *dispatch, struct waiting *queue);
 
 /* dispatch.c */
 struct work *work_find(const struct dispatch *dispatch, uint64_t instance, uint32_t ref);
+void dispatch_drop_queues(struct dispatch *dispatch, const struct namespace_queues *only); /* NULL: of all namespaces */
 struct waiting *dispatch_queue_of(struct dispatch *dispatch, const struct definition *process, const void *group);
 struct waiting *dispatch_queue_find(const struct dispatch *dispatch, const struct definition *process,
                                     const void *group);
@@ -185,6 +186,7 @@ struct work *suspects_next(struct dispatch *dispatch, msec now, struct place **r
 void limits_init(struct dispatch *dispatch);
 void limits_attach(struct dispatch *dispatch, struct waiting *queue); /* a new queue */
 void limits_clear(struct dispatch *dispatch);                         /* no call or reservation is left */
+void limits_forget_namespace(struct dispatch *dispatch, struct slice prefix); /* likewise, of that namespace */
 void lane_add(struct dispatch *dispatch, struct work *work);
 void lane_remove(struct dispatch *dispatch, struct work *work, bool served);
 /* Returns false, and takes the lane out of its queue, if its limits allow no attempt now. */

@@ -494,25 +494,28 @@ bool dispatch_review_limits(struct dispatch *dispatch)
 	return changed;
 }
 
+static void limits_destroy(struct dispatch *dispatch, struct limits *limits)
+{
+	HASH_DELETE(hh, dispatch->limits, limits);
+	while (limits->buckets != NULL)
+		bucket_destroy(limits, limits->buckets);
+	mem_free(limits->group);
+	mem_free(limits);
+}
+
+void limits_forget_namespace(struct dispatch *dispatch, struct slice prefix)
+{
+	struct limits *limits, *next;
+	HASH_ITER (hh, dispatch->limits, limits, next) {
+		if (name_has_prefix(limits->process->name, prefix))
+			limits_destroy(dispatch, limits);
+	}
+}
+
 void limits_clear(struct dispatch *dispatch)
 {
-	struct limits *limits = dispatch->limits;
-	HASH_CLEAR(hh, dispatch->limits);
-	while (limits != NULL) {
-		struct limits *next = limits->hh.next;
-		struct bucket *bucket = limits->buckets;
-		HASH_CLEAR(hh, limits->buckets);
-		while (bucket != NULL) {
-			struct bucket *following = bucket->hh.next;
-			mem_free(bucket->throttle.starts);
-			mem_free(bucket->own);
-			mem_free(bucket);
-			bucket = following;
-		}
-		mem_free(limits->group);
-		mem_free(limits);
-		limits = next;
-	}
+	while (dispatch->limits != NULL)
+		limits_destroy(dispatch, dispatch->limits);
 	heap_finish(&dispatch->throttled);
 	limits_init(dispatch);
 }

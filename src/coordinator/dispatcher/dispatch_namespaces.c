@@ -121,3 +121,18 @@ void dispatch_release_priorities(struct dispatch *dispatch)
 		each->lowest_priority = INT64_MIN;
 	dispatch->holds_priorities = false;
 }
+
+void dispatch_check_namespaces(struct dispatch *dispatch, dispatch_secrets_check *check)
+{
+	dispatch->namespace_check = check;
+}
+
+void dispatch_forget_namespace(struct dispatch *dispatch, struct slice prefix)
+{
+	struct namespace_queues *namespace = namespace_queues_of(dispatch, prefix);
+	dispatch_drop_queues(dispatch, namespace);
+	limits_forget_namespace(dispatch, prefix);
+	HASH_DELETE(hh, dispatch->namespaces, namespace);
+	heap_finish(&namespace->runnable);
+	mem_free(namespace);
+}

@@ -84,6 +84,8 @@ bool place_accepts(const struct dispatch *dispatch, const struct place *place, c
 	if (place->kind == PLACE_SCHEDULER) /* It waits for the secrets itself. */
 		return place_serves(place, process);
 	return place->group == queue->group && place_serves(place, process) &&
+	       (queue->namespace->prefix[0] == '\0' || dispatch->namespace_check == NULL ||
+	        dispatch->namespace_check(dispatch->secrets_context, place, process)) &&
 	       (process->settings.secrets.count == 0 || dispatch->secrets_check == NULL ||
 	        dispatch->secrets_check(dispatch->secrets_context, place, process));
 }

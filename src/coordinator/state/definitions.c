@@ -3,6 +3,7 @@
 #include "base/arena.h"
 #include "base/json.h"
 #include "base/memory.h"
+#include "coordinator/state/cluster/namespace_deletion.h"
 #include "coordinator/state/instances/queues.h"
 #include "coordinator/state/instances/reuse.h"
 #include "coordinator/state/jobs/job_files.h"
@@ -10,6 +11,7 @@
 #include "coordinator/state/owners.h"
 #include "coordinator/state/programs.h"
 #include "coordinator/state/projects/projects.h"
+#include "workflow/registry/forgotten.h"
 #include "workflow/registry/released.h"
 
 #include <inttypes.h>
@@ -354,17 +356,34 @@ int machine_supply_unit(struct machine *machine, struct slice files, struct slic
 	if (is_new && machine->first_new_unit == 0)
 		machine->first_new_unit = machine->next_unit;
 	const struct catalog_unit unit = {machine->next_unit, json_trim(files), json_trim(attachments), registrar};
-	code = unit_loaded(&loading, &unit);
+	bool is_deleted = json_count(unit.files) == 0; /* It has gone with its namespace. */
+	code = is_deleted ? 0 : unit_loaded(&loading, &unit);
 	if (code != 0) {
 		struct error ignored;
 		machine_commit(machine, &ignored);
 		return error->code = ERR_INVALID; /* the text has the compiler's messages */
 	}
-	code = catalog_unit_insert(machine->catalog, &unit, 0);
+	code = is_deleted ? 0 : catalog_unit_insert(machine->catalog, &unit, 0);
 	if (code != 0)
 		return error_set(error, code, "%s", catalog_error(machine->catalog));
 	machine->next_unit++;
 	return machine_commit(machine, error);
+}
+
+/* The agent may have fetched units of a later namespace of that name. They are registered again, from version 1. */
+int machine_forget_units(struct machine *machine, const struct namespace_deletion *deletion, struct error *error)
+{
+	struct loading loading = {machine, error};
+	char prefix[NAME_PREFIX_SIZE];
+	int code = machine_begin(machine, error);
+	if (code != 0)
+		return code;
+	registry_forget(machine->registry, namespace_prefix(deletion->name, prefix));
+	code = catalog_agent_delete_units(machine->catalog, slice_of(deletion->name), deletion->next_unit, unit_loaded,
+	                                  &loading);
+	if (code != 0 && error->code == 0)
+		error_set(error, code, "%s", catalog_error(machine->catalog));
+	return code != 0 ? code : machine_commit(machine, error);
 }
 
 int machine_supply_file(struct machine *machine, struct slice hash, bool executable, struct slice content,

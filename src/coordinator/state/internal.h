@@ -9,6 +9,7 @@
 #include "base/table.h"
 #include "base/buffer.h"
 #include "base/heap.h"
+#include "catalog/tables/namespace_deletion.h"
 #include "coordinator/state/instances/activity.h"
 #include "coordinator/state/instances/call_queues.h"
 #include "coordinator/state/instances/ended_attempts.h"
@@ -133,6 +134,7 @@ struct machine {
 	} saved; /* what meta holds */
 
 	bool no_part_waits; /* The table waiting_part is known to be empty. */
+	struct deletion_summary deletions; /* of namespaces */
 
 	/* Of the transaction that is open. */
 	bool open;

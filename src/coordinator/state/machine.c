@@ -267,6 +267,8 @@ static int load_numbers(struct machine *machine)
 		code = machine_clock_load(machine);
 	if (code == 0)
 		code = store_replicas_load(machine);
+	if (code == 0)
+		code = catalog_deletions_summarize(machine->catalog, &machine->deletions);
 	return code != 0 ? code : catalog_settings(machine->catalog, setting_loaded, machine);
 }
 

@@ -238,6 +238,7 @@ enum effect_kind {
 	EFFECT_REPLIED,        /* the request with the id `seq` has been settled, in `state` */
 	EFFECT_VOLUME_LEFT,    /* the volume `key`, written as "JOB NAME TASK", no longer belongs to `node` */
 	EFFECT_VOLUME_CHOSEN,  /* a task has created a volume on `node`; without that, another copy has become one */
+	EFFECT_NAMESPACE_EMPTIED, /* the namespace with the prefix `key` has lost its definitions */
 	EFFECT_FAILING,        /* the instance, or a scope of it, has stopped and awaits calls: see call_is_unwanted */
 };
 

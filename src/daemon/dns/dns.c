@@ -472,3 +472,20 @@ const char *dns_task_address(const struct dns *dns, struct slice namespace)
 		listener = listener->next;
 	return listener != NULL ? dns_server_address(listener->server) : NULL;
 }
+
+bool dns_close_for_tasks(struct dns *dns, struct slice namespace)
+{
+	struct listener **link = &dns->for_tasks, *listener;
+	while ((listener = *link) != NULL && !slice_is(namespace, listener->namespace))
+		link = &listener->next;
+	if (listener == NULL)
+		return true;
+	for (const struct service_entry *service = dns->services; service != NULL; service = service->hh.next) {
+		if (service->waiters != NULL)
+			return false;
+	}
+	*link = listener->next;
+	dns_server_destroy(listener->server);
+	mem_free(listener);
+	return true;
+}

@@ -19,6 +19,8 @@ const char *dns_address(const struct dns *dns); /* NULL if it was created with a
  * must not have succeeded for that namespace before. */
 int dns_open_for_tasks(struct dns *dns, struct slice namespace, const char *address, struct error *error);
 const char *dns_task_address(const struct dns *dns, struct slice namespace); /* NULL before that */
+/* Closes that address. Returns false, and does nothing, while some query waits for its answer. */
+bool dns_close_for_tasks(struct dns *dns, struct slice namespace);
 /* Takes a response for DNS_CONNECTION. It does not call the node. `dns` may be NULL. */
 void dns_answered(struct dns *dns, uint32_t stream, const Clusterd__Wire__Response *response, struct slice payload);
 

@@ -97,6 +97,23 @@ static void store_run(struct job *job)
 	service->failing = failing;
 }
 
+static void forget_run(struct job *job)
+{
+	struct errand *errand = (struct errand *)job;
+	struct error error;
+	if (usage_store_forget(&errand->service->store, errand->report.job, &error) != 0)
+		log_write(LOG_WARNING, "usage", "the samples of a deleted namespace remain: %s", error.text);
+}
+
+void usage_service_forget(struct usage_service *service, const char *prefix)
+{
+	if (service == NULL)
+		return;
+	struct errand *errand = errand_create(service, forget_run, errand_destroy);
+	errand->report.job = arena_string(&errand->arena, slice_of(prefix));
+	jobs_give(service->jobs, &errand->job);
+}
+
 /* ---- Sampling ---- */
 
 static void add_directory(void *context, struct slice job, const char *path)

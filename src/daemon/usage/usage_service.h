@@ -18,6 +18,8 @@ int usage_service_request(struct usage_service *service, uint64_t connection, ui
                           const Clusterd__Wire__ReadUsage *request, const char *namespace);
 /* Records a kill for memory, once for each task. `service` may be NULL. */
 void usage_service_note(struct usage_service *service, const Clusterd__Wire__TaskReport *report);
+/* Removes the samples of a deleted namespace, before any later request is answered. `service` may be NULL. */
+void usage_service_forget(struct usage_service *service, const char *prefix);
 /* Always holds this node's part of a response with the last sample; empty before the first. */
 const struct buffer *usage_service_present(const struct usage_service *service);
 

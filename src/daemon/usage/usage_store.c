@@ -238,3 +238,37 @@ msec usage_store_read(struct usage_store *store, const char *job, msec from, mse
 	}
 	return step;
 }
+
+/* The name is the last word of a line. */
+static int forget_in_file(const char *path, const char *prefix, struct error *error)
+{
+	struct buffer kept = BUFFER_EMPTY;
+	char line[1024];
+	bool has_any = false;
+	FILE *file = fopen(path, "re");
+	while (file != NULL && fgets(line, sizeof line, file) != NULL) {
+		const char *space = strrchr(line, ' ');
+		if (space != NULL && strncmp(space + 1, prefix, strlen(prefix)) == 0)
+			has_any = true;
+		else
+			buffer_append_string(&kept, line);
+	}
+	if (file != NULL)
+		fclose(file);
+	int code = has_any && file_replace(AT_FDCWD, path, buffer_slice(&kept), 0600, FILE_ATOMIC) != 0
+	                   ? error_set(error, ERR_IO, "cannot write %s: %s", path, strerror(errno))
+	                   : 0;
+	buffer_finish(&kept);
+	return code;
+}
+
+int usage_store_forget(struct usage_store *store, const char *prefix, struct error *error)
+{
+	int code = 0;
+	for (int i = 0; i < 2 * USAGE_TIERS && code == 0; i++) {
+		char *path = mem_format("%s/%s%s", store->directory, tiers[i / 2].name, i % 2 != 0 ? ".old" : "");
+		code = forget_in_file(path, prefix, error);
+		mem_free(path);
+	}
+	return code;
+}

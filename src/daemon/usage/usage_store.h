@@ -55,6 +55,8 @@ int usage_store_add(struct usage_store *store, const struct usage_series *table,
  * the length of a step. `job` selects one job and the machine; NULL: all. */
 msec usage_store_read(struct usage_store *store, const char *job, msec from, msec until, msec now,
                       struct usage_series **table);
+/* Removes the series whose names have this prefix. ERR_IO. */
+int usage_store_forget(struct usage_store *store, const char *prefix, struct error *error);
 /* Each personal job has the series NAME#ID, and the name alone selects all of them. */
 bool usage_is_of_job(const char *series, const char *job);
 

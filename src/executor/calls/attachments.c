@@ -54,6 +54,12 @@ static void forget(struct attachments *attachments, struct attachment *attachmen
 	mem_free(attachment);
 }
 
+void attachments_clear(struct attachments *attachments)
+{
+	while (attachments->all != NULL)
+		forget(attachments, attachments->all);
+}
+
 void attachments_destroy(struct attachments *attachments)
 {
 	if (attachments == NULL)

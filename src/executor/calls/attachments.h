@@ -15,6 +15,8 @@ typedef int attachments_fetch(void *context, struct slice hash, struct buffer *r
 /* `cache` is an empty directory, by its absolute path. */
 struct attachments *attachments_create(const char *cache, attachments_fetch *fetch, void *context);
 void attachments_destroy(struct attachments *attachments); /* the files stay; NULL is fine */
+/* Deletes all cached files, because the cache does not know which are those of a deleted namespace. */
+void attachments_clear(struct attachments *attachments);
 /* Puts copies (never links: a child may change what it gets) into a fresh working directory. What fetch returns;
  * ERR_IO, ERR_NO_SPACE; ERR_INVALID: a path or hash that no definition may have. */
 int attachments_place(struct attachments *attachments, const struct process_file *files, uint32_t count,

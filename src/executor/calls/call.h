@@ -165,4 +165,8 @@ void pool_grace_over(struct call *call);
 msec pool_tick(struct executor *executor, msec now);
 void pool_destroy_all(struct executor *executor);
 
+/* These are for executor_clean_namespace. They return true if nothing of the namespace is left. */
+bool pools_end_namespace(struct executor *executor, struct slice prefix);
+bool path_comparisons_lack_namespace(const struct executor *executor, struct slice prefix);
+
 #endif

@@ -422,3 +422,27 @@ uint32_t executor_running(const struct executor *executor)
 {
 	return HASH_COUNT(executor->by_key);
 }
+
+static bool call_is_in(const struct call *call, struct slice prefix)
+{
+	return call->process != NULL && name_has_prefix(call->process->name, prefix);
+}
+
+bool executor_clean_namespace(struct executor *executor, struct slice prefix)
+{
+	/* An abandoned call is no longer in `by_key`, but is in one of these queues. */
+	const struct call_queue *const queues[] = {&executor->exec_running, &executor->moving};
+	const struct call *call;
+	bool is_free = pools_end_namespace(executor, prefix) && path_comparisons_lack_namespace(executor, prefix);
+	for (call = executor->by_key; call != NULL && is_free; call = call->hh.next)
+		is_free = !call_is_in(call, prefix);
+	for (size_t i = 0; i < sizeof queues / sizeof *queues; i++) {
+		TAILQ_FOREACH (call, queues[i], waiting)
+			is_free = is_free && !call_is_in(call, prefix);
+	}
+	if (is_free)
+		attachments_clear(executor->attachments);
+	if (is_free && executor->logs != NULL)
+		step_logs_delete_namespace(executor->logs, prefix);
+	return is_free;
+}

@@ -106,6 +106,8 @@ void executor_expedite(struct executor *executor, struct executor_key key);
 void executor_keep_failed(struct executor *executor, struct executor_key key);
 /* Ends the pool children that have the value of this secret, as soon as they are idle. */
 void executor_drop_secret(struct executor *executor, struct slice name);
+/* Ends the pools of a deleted namespace. Once none of its calls is left either, it deletes their logs and returns true. */
+bool executor_clean_namespace(struct executor *executor, struct slice prefix);
 /* Cancelled or timed out: SIGTERM, after the grace SIGKILL (exec); a pool child gets {"call":…,"cancel":true} and, if it has
  * not answered within the grace, is killed when nothing else runs in it, otherwise the answer is ignored. `finished` is not
  * called for it. Unknown keys are ignored. */

@@ -140,3 +140,11 @@ void path_comparisons_destroy_all(struct executor *executor)
 		destroy(one);
 	}
 }
+
+bool path_comparisons_lack_namespace(const struct executor *executor, struct slice prefix)
+{
+	const struct path_comparison *one = TAILQ_FIRST(&executor->comparisons);
+	while (one != NULL && !name_has_prefix(one->process->name, prefix))
+		one = TAILQ_NEXT(one, link);
+	return one == NULL;
+}

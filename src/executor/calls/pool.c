@@ -353,6 +353,20 @@ static void update_secrets(struct pool *pool, const struct pool_call *call)
 	executor_wake_by(pool->executor, loop_now(pool->executor->loop));
 }
 
+bool pools_end_namespace(struct executor *executor, struct slice prefix)
+{
+	bool has_none = true;
+	for (struct pool *pool = executor->pools; pool != NULL; pool = pool->hh.next) {
+		if (!name_has_prefix(slice_of(pool->name), prefix))
+			continue;
+		pool->secret_deleted = true;
+		pool->next_start = 0;
+		executor_wake_by(executor, loop_now(executor->loop));
+		has_none = false;
+	}
+	return has_none;
+}
+
 void executor_drop_secret(struct executor *executor, struct slice name)
 {
 	for (struct pool *pool = executor->pools; pool != NULL; pool = pool->hh.next) {

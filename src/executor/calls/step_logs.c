@@ -355,6 +355,31 @@ void step_logs_task_failed(struct step_logs *logs, uint64_t allocation)
 	mem_free(last.process);
 }
 
+struct log_search {
+	const struct step_logs *logs;
+	struct slice prefix;
+};
+
+static bool is_in_namespace(void *context, uint64_t id, const char *)
+{
+	const struct log_search *search = context;
+	const struct step_log_entry *entry = find_entry(search->logs, id);
+	return entry != NULL && name_has_prefix(slice_of(entry->process), search->prefix);
+}
+
+void step_logs_delete_namespace(struct step_logs *logs, struct slice prefix)
+{
+	size_t kept = 0;
+	retention_delete_matching(logs->retention, is_in_namespace, &(struct log_search){logs, prefix});
+	for (size_t i = 0; i < logs->count; i++) {
+		if (logs->entries[i].open || !name_has_prefix(slice_of(logs->entries[i].process), prefix))
+			logs->entries[kept++] = logs->entries[i];
+		else
+			mem_free(logs->entries[i].process);
+	}
+	logs->count = kept;
+}
+
 static void on_prune(void *context)
 {
 	struct step_logs *logs = context;

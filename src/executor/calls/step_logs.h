@@ -53,6 +53,8 @@ void step_logs_settle_task(struct step_logs *logs, uint64_t allocation, step_out
                            const void *context);
 /* The task has failed. If it ran a call, its log is kept longer, and includes its standard output. */
 void step_logs_task_failed(struct step_logs *logs, uint64_t allocation);
+/* Deletes the logs of a namespace, which has no running step or task. */
+void step_logs_delete_namespace(struct step_logs *logs, struct slice prefix);
 /* Whether a log of the instance has been deleted. */
 bool step_logs_removed(const struct step_logs *logs, uint64_t instance);
 

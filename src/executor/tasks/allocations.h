@@ -105,6 +105,8 @@ void allocations_report_all(struct allocations *allocations);
 /* Those that the group does not know (any more) are stopped and forgotten: `known` in ascending order. After a node was declared dead, its
  * work moved and it came back. */
 void allocations_keep_only(struct allocations *allocations, const uint64_t *known, size_t count);
+/* Once no task of a deleted namespace is left, deletes the directories of its ended tasks and returns true. */
+bool allocations_clean_namespace(struct allocations *allocations, struct slice prefix);
 /* Whether a process of this task of a job with volumes may be running. */
 bool allocations_use_volume(const struct allocations *allocations, struct slice job, struct slice name, uint32_t index);
 /* A process that still has the volume at `path` from another data directory or member; 0: none. `likely` is an earlier result, or 0. */

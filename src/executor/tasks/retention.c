@@ -2,6 +2,7 @@
 #include "executor/tasks/allocations_internal.h"
 
 #include "base/memory.h"
+#include "base/table.h"
 #include "executor/calls/workdir.h"
 #include "os/file.h"
 #include "os/log.h"
@@ -229,6 +230,46 @@ void retention_prune(struct retention *retention, msec now)
 			break;
 		delete_directory(retention, held != NULL ? take_held(retention, held) : take_at(retention, index));
 	}
+}
+
+struct match {
+	const struct retention *retention;
+	retention_test *matches;
+	void *context;
+	struct table by_account; /* A user has many directories, and the file of only one is read. */
+};
+
+static bool is_match(struct match *match, const struct kept *one)
+{
+	uintptr_t account = (uintptr_t)one->size.account;
+	uint32_t known = account != 0 ? table_get(&match->by_account, account, 0) : 0;
+	if (known != 0)
+		return known == 2;
+	char *path = path_of(match->retention, one->id);
+	struct pool_user user = read_user(path);
+	mem_free(path);
+	bool matches = match->matches(match->context, one->id, user.name);
+	if (account != 0 && user.name[0] != '\0')
+		table_put(&match->by_account, account, matches ? 2 : 1);
+	return matches;
+}
+
+void retention_delete_matching(struct retention *retention, retention_test *matches, void *context)
+{
+	struct held *const tables[] = {retention->failures, retention->results}, *next;
+	struct match match = {.retention = retention, .matches = matches, .context = context};
+	for (size_t i = retention->count; i-- > 0;) {
+		if (is_match(&match, &retention->all[i]))
+			delete_directory(retention, take_at(retention, i));
+	}
+	for (size_t i = 0; i < sizeof tables / sizeof *tables; i++) {
+		for (struct held *held = tables[i]; held != NULL; held = next) {
+			next = held->hh.next;
+			if (is_match(&match, &held->kept))
+				delete_directory(retention, take_held(retention, held));
+		}
+	}
+	table_finish(&match.by_account);
 }
 
 void retention_watch(struct retention *retention, void (*removed)(void *context, uint64_t id), void *context)

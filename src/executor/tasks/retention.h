@@ -71,6 +71,9 @@ void retention_delete_results(struct retention *retention, uint64_t id);
 uint64_t retention_large_output(const char *directory, bool deletes);
 /* From now on, `removed` is called for each directory that is deleted. */
 void retention_watch(struct retention *retention, void (*removed)(void *context, uint64_t id), void *context);
+/* Deletes the directories for which `matches` returns true, with or without a hold. `user` is empty if it is unknown. */
+typedef bool retention_test(void *context, uint64_t id, const char *user);
+void retention_delete_matching(struct retention *retention, retention_test *matches, void *context);
 void retention_prune(struct retention *retention, msec now);
 bool retention_has(const struct retention *retention, uint64_t id, char *ret_path, size_t size);
 

@@ -1,5 +1,5 @@
-/* The routes for named tokens and the audit table. A new token is made here, so the node gets only its identity and
- * its key. */
+/* The routes for named tokens, namespaces and the audit table. A new token is made here, so the node gets only its
+ * identity and its key. */
 #include "http/internal.h"
 
 #include <stdlib.h>
@@ -96,6 +96,18 @@ static void list_tokens(struct exchange *exchange)
 	native_send(&exchange->native, SLICE(""), reply_tokens);
 }
 
+static void reply_deletion(struct exchange *exchange, const Clusterd__Wire__Response *, struct slice payload)
+{
+	json_write_raw(&exchange->json, NULL, payload.size != 0 ? payload : SLICE("{\"deleting\":true}"));
+	reply_json(exchange);
+}
+
+static void delete_namespace(struct exchange *exchange)
+{
+	native_bind(exchange);
+	native_send(&exchange->native, SLICE(""), reply_deletion);
+}
+
 static void list_audit(struct exchange *exchange)
 {
 	struct query query = query_begin("SELECT id, time_ms, token, action, object FROM audit WHERE 1");
@@ -124,6 +136,15 @@ const struct route access_routes[] = {
 	{"DELETE", "/v1/tokens/{name}", "revokeToken", "Revoke a token and close its connections; its links keep working",
 	 handle_native, .request = BODY(REVOKE_TOKEN), .response = "{unconfirmed:[string]}",
 	 .parameters = PARAMETERS(PATH("name", AS_TEXT, "The name of the token", .field = "name"))},
+	{"DELETE", "/v1/namespaces/{name}", "deleteNamespace", "Begin to delete a namespace, or show what it has",
+	 delete_namespace, .request = BODY(DELETE_NAMESPACE),
+	 .response = "{deleting:boolean,old_node?:string,content?:{jobs:integer,instances:integer,definitions:integer,"
+	             "builds:integer,projects:integer,volumes:integer,secrets:integer,tokens:integer,events:integer,"
+	             "keys:integer}}",
+	 .parameters = PARAMETERS(
+		PATH("name", AS_TEXT, "The name of the namespace", .field = "name"),
+		QUERY("with_content", AS_BOOL, "Even if it is in use", .field = "with_content"),
+		QUERY("dry_run", AS_BOOL, "Only count what it has, up to 10,000 of each kind", .field = "dry_run"))},
 	{"GET", "/v1/audit", "listAudit", "List administrative and definition changes, oldest first", list_audit,
 	 .request = BODY(QUERY), .permission = PERMISSION_READ,
 	 .response = LIST_OF("AuditRecord{id:integer,time_ms:integer,token:string,action:string,object:string}"),

@@ -4,6 +4,7 @@
 #include "base/utf8.h"
 #include "catalog/tables/access.h"
 #include "catalog/tables/jobs/personal_jobs.h"
+#include "coordinator/state/cluster/namespace_deletion.h"
 #include "coordinator/state/jobs/jobs.h"
 #include "node/api/access.h"
 #include "node/api/handlers.h"
@@ -17,8 +18,6 @@
 #include <inttypes.h>
 
 #define BODY(name) CLUSTERD__WIRE__REQUEST__BODY_##name
-#define CHANGES_CLUSTER \
-	"this would change the whole cluster, but the namespace %s is chosen; repeat it with `--namespace default`"
 #define ONLY_ITS_USER "permission denied: only its user and the role admin can change the namespace %.*s"
 
 /* A personal token acts on its user's namespace only with the requests of pipelines. */
@@ -353,6 +352,22 @@ bool namespace_admits_instance(const struct request *request, uint64_t id)
 	return request->message->namespace_name[0] == '\0' || admit_field(&admission, FIELD_INSTANCE, nullptr, id);
 }
 
+/* An id reaches a namespace without choosing it. The state machine refuses the commands that have chosen it. */
+static bool spares_deleted_namespace(void *context, enum field_kind kind, char **text, uint64_t id)
+{
+	const struct request *request = context;
+	char prefix[NAME_PREFIX_SIZE];
+	int found = text == nullptr ? find_prefix(request->node, kind, id, prefix) : 0;
+	if (found == 1)
+		found = machine_is_deleting(request->node->machine, name_namespace(slice_of(prefix)));
+	if (found < 0)
+		request_catalog_fails(request);
+	else if (found == 1)
+		request_refuse(request, ERR_CONFLICT, NAMESPACE_IS_BEING_DELETED,
+		               SLICE_ARGS(name_namespace(slice_of(prefix))));
+	return found == 0;
+}
+
 bool namespace_admits(const struct request *request)
 {
 	const Clusterd__Wire__Request *message = request->message;
@@ -361,6 +376,9 @@ bool namespace_admits(const struct request *request)
 	char prefix[NAME_PREFIX_SIZE];
 	bool is_guarded = caller != NULL && caller->role != TOKEN_ROLE_ADMIN && caller->role != TOKEN_ROLE_SUBMIT &&
 	                  request_type_of(message)->kind == REQUEST_WRITE && message->body_case != BODY(CLOSE_SESSION);
+	if (machine_deletions(node->machine)->open != 0 && message->namespace_name[0] == '\0' &&
+	    request_changes(message) && !request_visit_fields(message, spares_deleted_namespace, (void *)(uintptr_t)request))
+		return false;
 	if ((message->namespace_name[0] == '\0' && !is_guarded) ||
 	    (request_person(request) != NULL && !is_of_pipeline(message)))
 		return true;
@@ -433,17 +451,4 @@ struct slice namespace_of_audit(const struct request *request, char ret_prefix[N
 	    catalog_prefix_of_id(request->node->catalog, ID_OF_INSTANCE, *instance, ret_prefix) == 1)
 		return slice_of(ret_prefix);
 	return is_in_namespace(message) ? request_prefix(request, ret_prefix) : SLICE("");
-}
-
-void request_delete_namespace(const struct request *request)
-{
-	Log__Entry command = ENTRY_DELETE_NAMESPACE(.name = bytes_of(request->message->delete_namespace->name));
-	const char *chosen = request->message->namespace_name;
-	struct error error;
-	if (namespace_check(to_slice(command.delete_namespace->name), &error) != 0)
-		request_refuse(request, error.code, "%s", error.text);
-	else if (namespace_has_prefix(chosen) && strcmp(chosen, request->message->delete_namespace->name) != 0)
-		request_refuse(request, ERR_UNSUPPORTED, CHANGES_CLUSTER, chosen);
-	else
-		request_propose(request, &command);
 }

@@ -40,4 +40,7 @@ bool namespace_sees_text(struct node *node, const char *namespace, struct slice 
 /* Sets the command's `prefix` and `person`, which then point into the arena. */
 void request_mark_command(const struct request *request, struct arena *arena, Log__Entry *command);
 
+#define CHANGES_CLUSTER \
+	"this would change the whole cluster, but the namespace %s is chosen; repeat it with `--namespace default`"
+
 #endif

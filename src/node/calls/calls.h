@@ -250,4 +250,14 @@ bool node_calls_claim_rules(const void *node, const struct definition *newest);
 /* Whether a step waits that a node with these tags, a JSON object, could run. */
 bool calls_await_node(const struct node *node, const char *tags);
 
+/* deleted_namespaces.c */
+/* These are for the leader. The third tells whether a member may get work that has this stored name. */
+uint64_t calls_cleaned_until(const struct node *node, uint64_t member);
+bool calls_note_cleaned(struct node *node, uint64_t member, uint64_t stamp); /* true: work has been withheld from it */
+bool calls_member_is_clean(struct node *node, uint64_t member, struct slice name);
+void calls_forget_namespace(struct node *node, struct slice prefix);
+/* On an agent, forgets the namespace's definitions. Returns false if it must be called again. */
+struct namespace_deletion;
+bool calls_forget_units(struct node *node, const struct namespace_deletion *deletion);
+
 #endif

@@ -83,6 +83,7 @@ void calls_create(struct node *node, const struct node_config *config)
 	calls->sequencer = sequencer_create();
 	calls->dispatch = dispatch_create();
 	dispatch_check_secrets(calls->dispatch, secrets_reach, node);
+	dispatch_check_namespaces(calls->dispatch, place_is_clean);
 	dispatch_set_source(calls->dispatch,
 	                    (struct dispatch_source){limits_of, arguments_of, node, run_limits_of, backlog_call_left,
 	                                             backlog_limit_released, backlog_has_deferred, tenant_of});

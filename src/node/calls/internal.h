@@ -110,6 +110,9 @@ struct text *crashes_metadata(const struct call *call); /* of its failure; a new
  * retries. Returns whether this is such a call. */
 bool crashes_postpone_expiry(struct node *node, struct call_id id, enum expiry expiry);
 
+/* deleted_namespaces.c */
+dispatch_secrets_check place_is_clean; /* Its context is the node. */
+
 /* reencrypt.c */
 void reencrypt_turn(struct node *node);
 

@@ -92,6 +92,8 @@ struct site {
 	char *tag_words;
 	struct place_site on;
 	struct key_ids keys;
+	uint64_t cleaned_until;   /* It has removed the files of the deleted namespaces up to this stamp. */
+	bool is_withheld_from;    /* It has been denied work because of a later one. */
 	struct spot spot;         /* of its executor */
 	struct place *exec;
 	uint32_t exec_slots;

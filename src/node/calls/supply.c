@@ -2,6 +2,7 @@
 
 #include "base/json.h"
 #include "base/memory.h"
+#include "catalog/tables/unit_positions.h"
 #include "wire/content.h"
 #include "wire/frame.h"
 
@@ -23,8 +24,11 @@ static int read_unit(struct node *node, uint64_t unit, struct buffer *out)
 	struct buffer files = BUFFER_EMPTY;
 	struct buffer attachments = BUFFER_EMPTY;
 	enum registrar registrar;
-	int code = catalog_unit_read(node->catalog, unit, &files, &attachments, &registrar);
-	if (code == 0) {
+	uint64_t rank;
+	int code = catalog_unit_rank(node->catalog, unit, &rank);
+	if (code == 0 && rank == 0 && unit != 0) {
+		buffer_append_string(out, "[[],[],false,0]"); /* It has gone with its namespace. */
+	} else if (code == 0 && (code = catalog_unit_read(node->catalog, rank, &files, &attachments, &registrar)) == 0) {
 		buffer_append_char(out, '[');
 		buffer_append_slice(out, buffer_slice(&files));
 		buffer_append_char(out, ',');

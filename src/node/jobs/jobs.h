@@ -144,4 +144,12 @@ void restarts_follower_turn(struct node *node);
 struct node_use;
 bool jobs_await_node(const struct node *node, const struct node_use *use);
 
+/* namespace_deletions.c */
+struct deletions *deletions_create(const struct node *node); /* mem_free releases it. */
+void deletions_turn(struct node *node);
+msec deletions_deadline(const struct node *node);
+void deletions_emptied(struct node *node, struct slice prefix);
+/* Returns the name of a member of release 0.11, which keeps the name of a deleted namespace from being freed, or NULL. */
+const char *deletions_find_old_member(const struct node *node, struct gossip_member *ret_member);
+
 #endif

@@ -443,4 +443,9 @@ void avoided_nodes_tell_service(struct node *node, const struct job *job);
 /* A task has ended by itself. Call it after failing_nodes.c has been told. */
 void avoided_nodes_note_end(struct node *node, const struct allocation *allocation, bool has_failed);
 
+/* namespace_deletions.c */
+void deletions_tell(struct node *node, const struct tenant *tenant); /* It sends the next one that the node lacks. */
+void deletions_take_report(struct node *node, uint64_t member, uint64_t cleaned_until);
+void deletions_take_order(struct node *node, const Clusterd__Wire__DeletedNamespace *order);
+
 #endif

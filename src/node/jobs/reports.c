@@ -297,6 +297,8 @@ void placing_reports(struct node *node, uint64_t member, const Clusterd__Wire__T
 		networks_announced(node, member, reports->tunnel);
 	if (reports->pull != NULL)
 		pulls_reported(node, member, reports->pull);
+	if (reports->cleaned_until != 0)
+		deletions_take_report(node, member, reports->cleaned_until);
 	volume_copies_take(node, member, reports);
 	if (reports->renew != NULL)
 		fences_request(node, member, reports->renew);

@@ -154,6 +154,8 @@ void tasks_take(struct node *node, uint64_t member, const Clusterd__Wire__Tasks 
 	node->tasks->leader = member;
 	node->tasks->ordered = node->tasks->ordered || message->n_orders > 0;
 	node->tasks->notice.over = node->tasks->notice.over || (message->stop_noted && node->draining);
+	if (message->deleted != NULL || message->whole || message->known_end)
+		deletions_take_order(node, message->deleted);
 	if (message->network != NULL)
 		networks_take_map(node, &node->tasks->network_map, message->network);
 	volume_copies_mark(node, to_slice(message->outdated_volumes));

@@ -75,7 +75,8 @@ static void send_some_orders(struct node *node, const struct tenant *tenant, siz
 	while (*at < tenant->orders.count && message.n_orders < ORDERS_AT_ONCE && elements < ELEMENTS_AT_ONCE &&
 	       bytes < BYTES_AT_ONCE) {
 		const struct allocation *allocation = machine_allocation(node->machine, tenant->orders.list[(*at)++]);
-		if (allocation == NULL || allocation->node != tenant->member || job_order_withholds(node, allocation))
+		if (allocation == NULL || allocation->node != tenant->member || job_order_withholds(node, allocation) ||
+		    !calls_member_is_clean(node, tenant->member, allocation->definition->name))
 			continue;
 		if (allocation->definition->job->fence) {
 			if (message.renewal == NULL)
@@ -148,6 +149,7 @@ static void send_whole(struct node *node, struct tenant *tenant)
 			stop_if_unwanted(node->placing, allocation);
 		}
 	}
+	deletions_tell(node, tenant);
 	tenant->list++;
 	send_known(node, tenant, &known);
 	ids_finish(&known);

@@ -3,7 +3,6 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/utf8.h"
-#include "base/word_hash.h"
 #include "lang/parser.h"
 #include "workflow/attachments/attachment_paths.h"
 #include "workflow/check/check.h"
@@ -18,59 +17,13 @@
 #include "workflow/definitions/overrides.h"
 #include "workflow/registry/owners.h"
 #include "workflow/registry/registry_declare.h"
+#include "workflow/registry/registry_internal.h"
 #include "workflow/registry/released.h"
 #include "workflow/jobs/step_job.h"
 #include "workflow/registry/trust.h"
 #include "workflow/registry/unit.h"
 
 #include <assert.h>
-#include <uthash.h>
-
-/* Each call looks up its process several times, and uthash's own function costs more than the rest of a lookup. */
-#undef HASH_FUNCTION
-#define HASH_FUNCTION(key, size, hash) ((hash) = short_hash(key, size))
-
-/* All versions of one name: version v is versions[v − 1]. */
-struct named {
-	UT_hash_handle hh;
-	struct slice name;
-	const struct definition **versions;
-	size_t count;
-	size_t capacity;
-	struct known_overrides *overrides; /* by key, in the order of their numbers */
-	uint32_t overrides_since;          /* `since` of the last unit that added one */
-	struct derived *derived;
-	struct step_job *step_jobs;
-	struct arena step_job_arena;
-};
-
-/* Made when it is first looked for. */
-struct step_job {
-	UT_hash_handle hh;
-	uint32_t key[2]; /* the version, and the index in `memory` */
-	const struct definition *definition;
-};
-
-struct known_overrides {
-	UT_hash_handle hh;
-	const struct overrides *overrides;
-};
-
-/* A version of a process with the settings of a `with`; made when it is first looked for. */
-struct derived {
-	UT_hash_handle hh;
-	struct definition definition;
-};
-
-struct registry {
-	struct named *names;
-	struct unit *units; /* the last one first */
-	struct unit *released; /* owns the released builds, and the names of projects */
-	struct unit *to_free; /* the rest of their units, until registry_free_released */
-	uint32_t since;
-	bool is_loading; /* in registry_load_unit */
-	bool is_local;   /* This is set in registry_register_at, whose units no catalog keeps. */
-};
 
 int registry_create(struct registry **ret_registry)
 {
@@ -114,6 +67,7 @@ void registry_destroy(struct registry *registry)
 	}
 	registry_free_released(registry);
 	unit_destroy(registry->released);
+	registry_destroy(registry->forgotten);
 	mem_free(registry);
 }
 

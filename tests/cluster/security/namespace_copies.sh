@@ -265,8 +265,7 @@ as staging secret delete password >/dev/null
 as staging kv delete setting >/dev/null
 ctl token revoke staging 2>/dev/null
 same "an empty one is deleted" "$(ctl namespace delete staging 2>&1)" ""
-has "its name is not used again" "$(of staging kv put a b)" "definitions of a deleted namespace"
-has "and its workflows do not start" "$(of staging workflow start Hold)" "has been deleted"
+has "its workflows are gone" "$(of staging workflow start Hold)" "there is no workflow"
 same "the rows and tasks of another are unchanged" "$(everything team)" "$before"
 same "and so is its volume" "$(of team exec db -- cat data/rows)" hidden-team
 

@@ -73,4 +73,7 @@ done
 echo 'job j { exec = ["true"] }' >refused.flow
 has "nor run a job" "$(as bin job run refused.flow)" "has no jobs"
 has "nor take a high priority" "$(as bin workflow start Large --priority 51)" "priorities above 50"
+ctl namespace delete user-bin --yes 2>out || fail "a person's namespace is not deleted: $(cat out)"
+has "its definitions go with it" "$(as bin workflow start Large)" "there is no workflow"
+has "and the person can begin again" "$(as bin run bin.flow -p Large)" '"bin"'
 finish

@@ -272,6 +272,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"UPDATE token SET keys = 'k'",
 		"UPDATE token SET namespace = 'n'",
 		"INSERT INTO namespace VALUES ('n', NULL)",
+		"INSERT INTO namespace_deletion VALUES ('n', 'emptying', 1, 2, 3, 4, 5)",
 		"INSERT INTO partition VALUES ('p', '*', 0, 1, 1, 1, 1)",
 		"INSERT INTO quota VALUES ('o', 1, 1, 1, 60)",
 		"INSERT INTO account VALUES ('u', 1, 1)",
@@ -390,7 +391,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 	const char *tables = "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'guard_*'"
 	                     " AND name NOT IN ('call_queue', 'call_lane', 'call_entry', 'call_indexing',"
 	                     " 'call_share', 'task_request', 'pi_call_value')"; /* each server's own */
-	assert_int_equal(outside_number(fixture, tables), 103);
+	assert_int_equal(outside_number(fixture, tables), 104);
 }
 
 static void hash_does_not_depend_on_how_rows_came_there(void **state)

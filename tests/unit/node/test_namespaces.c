@@ -1,4 +1,5 @@
 /* The rules for the names of namespaces. */
+#include "catalog/tables/namespace_deletion.h"
 #include "records/name_patterns.h"
 #include "records/namespace_advice.h"
 
@@ -93,6 +94,13 @@ static void a_pattern_matches_within_its_namespace(void **state)
 	assert_false(name_patterns_valid(SLICE("a~")));
 }
 
+static void a_deletion_has_a_rule_for_every_table(void **)
+{
+	const char *table = catalog_table_without_deletion_rule();
+	if (table != nullptr)
+		fail_msg("list the table %s in namespace_list.h, or in namespace_rows.c", table);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -102,6 +110,7 @@ int main(void)
 		cmocka_unit_test(a_recommended_command_has_no_stored_name),
 		cmocka_unit_test(every_user_has_a_namespace_of_its_own),
 		cmocka_unit_test(a_pattern_matches_within_its_namespace),
+		cmocka_unit_test(a_deletion_has_a_rule_for_every_table),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -51,10 +51,12 @@ static const struct command_line commands[] = {
 	{
 		.words = "namespace delete",
 		.usage = "NAME",
-		.summary = "delete a namespace that has no active jobs, instances, keys, secrets, volumes or tokens",
+		.summary = "delete a namespace with all that it has, after showing that and asking",
 		.example = "clusterctl namespace delete staging",
 		.values_min = 1,
 		.values_max = 1,
+		.flags = {{"--yes", NULL, NULL, "do not ask; without it, a script can delete only a namespace that is not in use"},
+	                  {"--dry-run", NULL, NULL, "only show what it has"}},
 		.run = run_namespace_delete,
 	},
 	{

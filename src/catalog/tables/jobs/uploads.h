@@ -21,4 +21,6 @@ int catalog_unit_versions(struct catalog *catalog, uint64_t unit,
 /* Gives a unit other source files and no attachments, and deletes the sources of its versions. */
 int catalog_unit_replace(struct catalog *catalog, uint64_t unit, struct slice files, enum registrar registrar);
 
+#define STORED_FILE_PRIVATE_MS (24 * 3600 * 1000LL) /* after its release; the stores delete it much sooner */
+
 #endif

@@ -1,8 +1,8 @@
 /* See namespaces.h. */
 #include "coordinator/state/cluster/namespaces.h"
 
-#include "catalog/tables/event_log.h"
 #include "catalog/tables/namespaces.h"
+#include "coordinator/state/cluster/namespace_deletion.h"
 #include "coordinator/state/jobs/internal.h"
 #include "records/part.h"
 
@@ -10,7 +10,12 @@
 static int check(struct machine *machine, struct slice name, struct slice person, struct answer *ret_answer)
 {
 	struct buffer text = BUFFER_EMPTY;
-	int exists = catalog_namespace_read(machine->catalog, name, &text);
+	int exists = machine_is_deleting(machine, name);
+	if (exists == 1)
+		*ret_answer = answer_error(ERR_CONFLICT, NAMESPACE_IS_BEING_DELETED, SLICE_ARGS(name));
+	if (exists != 0)
+		return exists;
+	exists = catalog_namespace_read(machine->catalog, name, &text);
 	if (exists == 1 && !slice_equal(slice_of(buffer_string(&text)), person))
 		*ret_answer = answer_error(ERR_DENIED, "permission denied: the namespace %.*s belongs to another user",
 		                           SLICE_ARGS(name));
@@ -22,8 +27,11 @@ static int check(struct machine *machine, struct slice name, struct slice person
 	         text.size != 0)
 		*ret_answer = answer_error(ERR_CONFLICT,
 		                           "cannot create the namespace %.*s, because the cluster has %s that begin "
-		                           "with that name and a tilde; choose another name",
-		                           SLICE_ARGS(name), buffer_string(&text));
+		                           "with that name and a tilde; choose another name%s",
+		                           SLICE_ARGS(name), buffer_string(&text),
+		                           machine->version >= FEATURE_FULL_DELETE && slice_is(buffer_slice(&text), LEFT_DEFINITIONS)
+		                                   ? ", or remove them with `clusterctl namespace delete`"
+		                                   : "");
 	buffer_finish(&text);
 	return exists;
 }
@@ -44,24 +52,50 @@ int apply_in_namespace(struct machine *machine, const Log__Entry *command,
 	                 : error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));
 }
 
-/* Definitions, builds and ended jobs stay, as they do everywhere. A new namespace would take them for its own, so `check`
- * then refuses the name. */
+/* Returns 1 if there is something to delete: a namespace, or the definitions that a deletion by release 0.11 has left. The
+ * other things with the prefix of such a name belong to `default`, so they are never deleted. */
+static int check_deletion(struct machine *machine, const Log__DeleteNamespace *command, struct answer *ret_answer)
+{
+	struct slice name = to_slice(command->name);
+	struct buffer what = BUFFER_EMPTY;
+	int exists = catalog_namespace_read(machine->catalog, name, NULL);
+	int code = exists == 0 && machine->version >= FEATURE_FULL_DELETE
+	                   ? catalog_namespace_has_definitions(machine->catalog, name)
+	                   : exists;
+	if (code == 0)
+		*ret_answer = answer_error(ERR_NOT_FOUND, "there is no namespace %.*s", SLICE_ARGS(name));
+	if (code != 1 || (exists && command->with_content))
+		return code;
+	bool ignores_mode = exists && machine->version >= FEATURE_COMPOSE_MODE;
+	if ((code = jobs_flush(machine)) == 0)
+		code = catalog_namespace_find_content(machine->catalog, name, slice_of(ignores_mode ? COMPOSE_MODE_KEY : ""),
+		                                      &what);
+	if (what.size != 0 && exists)
+		*ret_answer = answer_error(ERR_CONFLICT, "the namespace %.*s still has %s; delete them first",
+		                           SLICE_ARGS(name), buffer_string(&what));
+	else if (what.size != 0)
+		*ret_answer = answer_error(ERR_CONFLICT,
+		                           "cannot free the name %.*s, because the namespace default has %s that begin with "
+		                           "that name and a tilde",
+		                           SLICE_ARGS(name), buffer_string(&what));
+	buffer_finish(&what);
+	if (code == 0 && ret_answer->code == 0 && !exists) /* The row keeps `default` from making more of them. */
+		code = catalog_namespace_insert(machine->catalog, name, SLICE(""));
+	return code != 0 ? code : ret_answer->code == 0;
+}
+
+/* The entries of release 0.11 delete only the row. The definitions stay, so `check` then refuses the name. */
 int apply_delete_namespace(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
-	struct slice name = to_slice(command->delete_namespace->name);
-	struct slice ignored = slice_of(machine->version >= FEATURE_COMPOSE_MODE ? COMPOSE_MODE_KEY : "");
-	struct buffer what = BUFFER_EMPTY;
-	int code = catalog_namespace_read(machine->catalog, name, NULL);
-	if (code == 0) {
-		*ret_answer = answer_error(ERR_NOT_FOUND, "there is no namespace %.*s", SLICE_ARGS(name));
-	} else if (code == 1 && (code = jobs_flush(machine)) == 0 &&
-	           (code = catalog_namespace_find_content(machine->catalog, name, ignored, &what)) == 0) {
-		if (what.size != 0)
-			*ret_answer = answer_error(ERR_CONFLICT, "the namespace %.*s still has %s; delete them first",
-			                           SLICE_ARGS(name), buffer_string(&what));
-		else if ((code = catalog_events_delete_namespace(machine->catalog, name)) == 0)
-			code = catalog_namespace_delete(machine->catalog, name);
-	}
-	buffer_finish(&what);
-	return code;
+	const Log__DeleteNamespace *body = command->delete_namespace;
+	struct slice name = to_slice(body->name);
+	if (body->continues || body->finishes)
+		return deletion_continue(machine, body, &(struct error){});
+	int code = machine_is_deleting(machine, name);
+	if (code != 0)
+		return code < 0 ? code : 0;
+	if ((code = check_deletion(machine, body, ret_answer)) != 1)
+		return code;
+	return machine->version >= FEATURE_FULL_DELETE ? deletion_begin(machine, name)
+	                                               : catalog_namespace_delete(machine->catalog, name);
 }

@@ -85,6 +85,16 @@ void secrets_release(struct machine *machine)
 		forget(machine, machine->secrets);
 }
 
+void secrets_forget_namespace(struct machine *machine, struct slice prefix)
+{
+	struct stored_secret *secret, *next;
+	HASH_ITER (hh, machine->secrets, secret, next) {
+		if (name_has_prefix(text_slice(secret->name), prefix))
+			forget(machine, secret);
+	}
+	effect_add(machine, EFFECT_SECRETS_CHANGED, 0);
+}
+
 static int put(struct machine *machine, struct slice name, struct slice envelope, struct answer *ret_answer)
 {
 	if (find(machine, name) == NULL && !is_ingress_secret(name) &&

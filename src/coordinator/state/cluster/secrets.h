@@ -24,5 +24,6 @@ int secrets_load(struct machine *machine, struct error *error);
 void secrets_release(struct machine *machine);
 /* Applies COMMAND_PUT_SECRET, COMMAND_DELETE_SECRET or COMMAND_REENCRYPT. Returns 0, or the catalog's error. */
 int apply_secrets(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
+void secrets_forget_namespace(struct machine *machine, struct slice prefix); /* The caller deletes the rows. */
 
 #endif

@@ -40,6 +40,17 @@ static void mark_paused(void *context, struct slice name)
 	pause->paused = true;
 }
 
+void paused_processes_forget_namespace(struct machine *machine, struct slice prefix)
+{
+	struct process_pause *pause, *next;
+	HASH_ITER (hh, machine->process_pauses, pause, next) {
+		if (!name_has_prefix((struct slice){pause->name, pause->hh.keylen}, prefix))
+			continue;
+		HASH_DELETE(hh, machine->process_pauses, pause);
+		mem_free(pause);
+	}
+}
+
 /* The activations and runs of a function have the name of its workflow, which may have been that of a process. */
 bool process_is_paused(const struct machine *machine, const struct definition *process)
 {

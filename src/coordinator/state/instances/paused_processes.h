@@ -21,5 +21,6 @@ int apply_pause_process(struct machine *machine, const Log__Entry *command, stru
                         struct error *error);
 int paused_processes_load(struct machine *machine, struct error *error);
 void paused_processes_release(struct machine *machine);
+void paused_processes_forget_namespace(struct machine *machine, struct slice prefix); /* The rows stay. */
 
 #endif

@@ -29,7 +29,7 @@ static struct process_facts *find(const struct machine *machine, struct slice na
 	return facts;
 }
 
-/* `name` must last as long as the machine. */
+/* `name` is that of a definition. */
 static struct process_facts *find_or_add(struct machine *machine, struct slice name)
 {
 	struct process_facts *facts = find(machine, name);
@@ -90,15 +90,26 @@ const struct process_facts *machine_facts_of(const struct machine *machine, stru
 	return find(machine, process);
 }
 
+static void destroy(struct machine *machine, struct process_facts *facts)
+{
+	HASH_DELETE(hh, machine->process_facts, facts);
+	heap_finish(&facts->unpaused_waits);
+	text_release(facts->error);
+	mem_free(facts);
+}
+
 void process_facts_release(struct machine *machine)
 {
-	struct process_facts *facts = machine->process_facts;
-	HASH_CLEAR(hh, machine->process_facts);
-	for (struct process_facts *next; facts != NULL; facts = next) {
-		next = facts->hh.next;
-		heap_finish(&facts->unpaused_waits);
-		text_release(facts->error);
-		mem_free(facts);
+	while (machine->process_facts != NULL)
+		destroy(machine, machine->process_facts);
+}
+
+void process_facts_forget_namespace(struct machine *machine, struct slice prefix)
+{
+	struct process_facts *facts, *next;
+	HASH_ITER (hh, machine->process_facts, facts, next) {
+		if (name_has_prefix(facts->name, prefix))
+			destroy(machine, facts);
 	}
 }
 

@@ -37,5 +37,6 @@ void process_facts_call_changed(struct machine *machine, struct call *call);
 void process_facts_call_gone(struct call *call); /* it is closed, or leaves memory */
 void process_facts_attempt_ended(struct machine *machine, const struct call *call, const Log__Returned *returned);
 void process_facts_release(struct machine *machine);
+void process_facts_forget_namespace(struct machine *machine, struct slice prefix); /* It has no calls. */
 
 #endif

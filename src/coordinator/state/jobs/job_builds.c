@@ -142,6 +142,17 @@ void builds_release(struct machine *machine)
 	instance_builds_release(machine);
 }
 
+void builds_forget_namespace(struct machine *machine, struct slice prefix)
+{
+	struct build *build, *next;
+	HASH_ITER (hh, machine->builds.all, build, next) {
+		if (!name_has_prefix(build->definition->name, prefix))
+			continue;
+		build_destroy(machine, build);
+		machine->builds.revision++;
+	}
+}
+
 static struct slice column_of(const struct text *text)
 {
 	return text != NULL ? text_slice(text) : (struct slice){0};

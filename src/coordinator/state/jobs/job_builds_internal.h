@@ -10,6 +10,7 @@ struct code_answer;
 /* job_builds.c */
 int builds_load(struct machine *machine); /* after the jobs */
 void builds_release(struct machine *machine);
+void builds_forget_namespace(struct machine *machine, struct slice prefix); /* The caller deletes the rows. */
 struct build *build_find(const struct machine *machine, const struct definition *definition);
 int build_save(struct machine *machine, const struct build *build);
 int build_open(struct machine *machine, const struct definition *definition); /* creates it unless it exists */

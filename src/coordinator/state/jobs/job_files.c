@@ -12,7 +12,6 @@
 #include "coordinator/state/jobs/internal.h"
 #include "workflow/registry/released.h"
 
-#define STORED_FILE_PRIVATE_MS (24 * 3600 * 1000LL) /* after its release; the stores delete it much sooner */
 #define UNITS_AT_ONCE 50 /* A cluster that has run release 0.4 catches up over several releases of builds. */
 
 int attachments_store(struct machine *machine, const Log__Entry *command)

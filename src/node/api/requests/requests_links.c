@@ -8,6 +8,7 @@
 #include "base/utf8.h"
 #include "catalog/tables/lineage.h"
 #include "catalog/tables/link_revocations.h"
+#include "catalog/tables/namespace_deletion.h"
 #include "coordinator/state/cluster/access.h"
 #include "coordinator/state/jobs/jobs.h"
 #include "coordinator/state/instances/signals.h"
@@ -64,7 +65,13 @@ static int group_revoked_at(struct node *node, const struct link_claims *link, m
 		snprintf(targets[2], TARGET_SIZE, "workflow %s", link->name);
 	else
 		snprintf(targets[2], TARGET_SIZE, "instance %" PRIu64, link->instance);
-	msec latest = 0;
+	/* A start link of a deleted namespace must not reach a later one of that name. */
+	struct namespace_deletion deletion = {};
+	struct slice namespace = link->kind == LINK_START ? name_namespace(slice_of(link->name)) : SLICE("");
+	int found = namespace.size != 0 ? catalog_deletion_read(node->catalog, namespace, &deletion) : 0;
+	if (found < 0)
+		return found;
+	msec latest = deletion.emptied_ms;
 	for (size_t i = 0; i < sizeof targets / sizeof targets[0]; i++) {
 		msec time = 0;
 		int code = catalog_revocation_read(node->catalog, slice_of(targets[i]), &time);
