@@ -23,6 +23,7 @@ has "an empty prefix is refused" "$(ctl kv delete --prefix '' 2>&1)" "must not b
 has "so is a prefix with a key" "$(ctl kv delete small --prefix small 2>&1)" "cannot be used with"
 has "and neither of them" "$(ctl kv delete 2>&1)" "needs KEY or --prefix"
 
+ctl snapshot save "$work/before.db" 2>/dev/null || fail "cannot save a backup"
 head -c 1000000 /dev/urandom >"$work/value"
 for i in $(seq 20); do ctl kv put "large/$i/value" <"$work/value" >/dev/null || fail "cannot store a key"; done
 stop_node # moves everything from the SQLite WAL into the file
@@ -30,7 +31,8 @@ start_node
 smaller_than "$data/catalog.db" 30 && fail "the file is too small for this test"
 same "the large keys are deleted" "$(ctl kv delete --prefix large/)" 21
 ctl snapshot save "$work/backup.db" 2>/dev/null || fail "cannot save a backup"
-smaller_than "$work/backup.db" 1 || fail "the backup has $(stat -c %s "$work/backup.db") bytes"
+growth=$(($(stat -c %s "$work/backup.db") - $(stat -c %s "$work/before.db")))
+[ "$growth" -lt 100000 ] || fail "the deleted keys have added $growth bytes to the backup"
 ctl snapshot inspect "$work/backup.db" >/dev/null || fail "the backup is damaged"
 until_true "the file shrinks to the history that watches need" smaller_than "$data/catalog.db" 24
 ctl setting set change_bytes_kept 1048576 >/dev/null
