@@ -155,7 +155,7 @@ class Api(NodeTest):
 
     def test_namespace_deletion(self) -> None:
         self.refused(404, "not_found", "DELETE", "/v1/namespaces/preview")
-        self.node.ok("PUT", "/ns/preview/v1/kv/a", b"1")
+        self.assertEqual(self.node.ctl("--namespace", "preview", "kv", "put", "a", "1").returncode, 0)
         self.assertEqual(self.node.ok("DELETE", "/v1/namespaces/preview?dry_run=true")["content"]["keys"], 1)
         self.refused(409, "conflict", "DELETE", "/v1/namespaces/preview")
         self.assertEqual(self.node.ok("DELETE", "/v1/namespaces/preview?with_content=true"), {"deleting": True})

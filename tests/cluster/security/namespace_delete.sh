@@ -125,12 +125,13 @@ for ((i = 1; i <= previews; i++)); do
 	must default namespace delete pr --yes
 	[ "$i" != $(((previews + 1) / 2)) ] || half=$(memory) half_rows=$(count_rows) half_files=$(find /proc/"$node"/fd | wc -l)
 done
-patience=5 until_true "no table has anything of them" nothing remains
-patience=10 until_true "and no file has" nothing files
-same "nor have the metrics" "$(curl -s -H "Authorization: Bearer $(cat "$data/token")" "$url/metrics" | grep -c 'pr~\|"pr"')" 0
-same "another namespace keeps all that it has" "$(neighbour) $(of pr-2 exec db -- cat data/rows)" "$before neighbour"
 echo "after half and all of $previews previews: $half and $(memory) KiB, $half_rows and $(count_rows) rows," \
 	"$half_files and $(find /proc/"$node"/fd | wc -l) descriptors"
+patience=5 until_true "no table has anything of them" nothing remains
+patience=10 until_true "and no file has" nothing files
+metrics() { curl -s -H "Authorization: Bearer $(cat "$data/token")" "$url/metrics" | grep 'pr~\|"pr"'; }
+until_true "nor have the metrics, after the next sample of usage" nothing metrics
+same "another namespace keeps all that it has" "$(neighbour) $(of pr-2 exec db -- cat data/rows)" "$before neighbour"
 [ "$previews" -lt 100 ] || same "memory does not grow" $(($(memory) - half < 2048)) 1
 
 # ---- More rows than one command deletes ----
