@@ -180,6 +180,7 @@ static void print_effect(struct machine_fixture *fixture, const struct effect *e
 	case EFFECT_TIMERS_CHANGED:
 	case EFFECT_REGISTERED:
 	case EFFECT_QUOTAS_CHANGED:
+	case EFFECT_NAMESPACE_EMPTIED:
 	case EFFECT_SECRETS_CHANGED:
 	case EFFECT_PROCESS_PAUSE_CHANGED:
 	case EFFECT_KEY_CHANGED:
