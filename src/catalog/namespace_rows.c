@@ -32,9 +32,9 @@ struct table {
 static const struct table keys[] = {CATALOG_TABLES(WITH_KEY, NOTHING)};
 static const struct table links[] = {NAMESPACE_TABLES(WITH_LINK)};
 
-/* A namespace has no rows in these tables. */
+/* A namespace has no rows in these tables. A quota is the administrator's rule about a name, so it stays. */
 static const char tables_of_cluster[] = " meta setting image session ended_login stored_file node node_restart"
-	" network_tunnel personal_input partition account namespace_deletion ";
+	" network_tunnel personal_input partition quota account namespace_deletion ";
 /* The sweep leaves these to the other functions of this file, and to the end of the deletion. */
 static const char tables_deleted_apart[] = " pi_instance job process unit file private_file namespace ";
 
@@ -46,7 +46,6 @@ static const struct table own_links[] = {
 	                    " OR t.target GLOB 'issuer job:' || ?1 || '~*')"},
 	{"network_address", "{name t.job}"},
 	{"problem_record", "({name t.subject} OR t.subject GLOB 'all-jobs/' || ?1 || '~*')"},
-	{"quota", "t.owner = 'namespace:' || ?1"},
 	{"token", "t.namespace = ?1"},
 	{"unpublished_event", "{name t.process}"},
 };

@@ -121,8 +121,8 @@
 	  .audit = {"time skip", NULL}) \
 	X(SET_SETTING, WRITE, LEADER, ADMIN, CLUSTER, FOR_ROLES, never, request_set_setting, (PLAIN(name, value)), \
 	  .frees_space = true, .audit = {"setting set", "name"}) \
-	X(DELETE_NAMESPACE, WRITE, LEADER, ADMIN, ANYWHERE, FOR_ROLES, never, request_delete_namespace, \
-	  (PLAIN(name)), .frees_space = true, .audit = {"namespace delete", "name"}) \
+	X(DELETE_NAMESPACE, WRITE, LEADER, ADMIN, NAMESPACE, FOR_ROLES, never, request_delete_namespace, \
+	  (CHECKED(name)), .frees_space = true, .audit = {"namespace delete", "name"}) \
 	X(QUERY, READ, CONSISTENT, VIEW, NAMESPACE, \
 	  FOR_CLIENTS | FOR_SOME_ROUTES | FOR_PERSON | FOR_GROUP | FOR_LINK, never, request_query, \
 	  (CHECKED(sql) PLAIN(parameters, parameter_types)), .scope = scope_check_query, .link = link_allows_query) \
@@ -235,7 +235,7 @@
 	  .audit = {"partition set", "name", "remove", "partition delete"}) \
 	X(SET_QUOTA, WRITE, LEADER, ADMIN, CLUSTER, FOR_ROLES, never, request_set_quota, (PLAIN(owner)), \
 	  .audit = {"quota set", "owner", "remove", "quota delete"}) \
-	X(LIST_QUOTAS, READ, LEADER, VIEW, CLUSTER, FOR_PERSON, never, request_list_quotas, ()) \
+	X(LIST_QUOTAS, READ, LEADER, VIEW, NAMESPACE, FOR_PERSON, never, request_list_quotas, ()) \
 	X(READ_JOB_INPUT, READ, CONSISTENT, ADMIN, CLUSTER, FOR_PERSON, never, request_read_job_input, (PLAIN(job)), \
 	  .audit = {"job input", "job", .choose = audit_job_input}, .person = person_check_job) \
 	X(START_JOB, WRITE, LEADER, WRITE, NAMESPACE, FOR_PERSON, never, request_start_job, \

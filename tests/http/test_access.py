@@ -24,7 +24,8 @@ for call in map(json.loads, sys.stdin):
     print(json.dumps({"call": call["call"], "output": os.path.getsize(call["input"]["f"])}), flush=True)
 """
 ROLES = ("read", "work", "write", "admin")
-ADMINISTRATIVE = r"(POST|PUT|DELETE) /v1/(members|cluster|links|settings|time|tokens|secrets)\b.*|GET /v1/snapshot"
+ADMINISTRATIVE = (r"(POST|PUT|DELETE) /v1/(members|cluster|links|settings|time|tokens|secrets|namespaces)\b.*"
+                  r"|GET /v1/snapshot")
 POLL = {"worker": "w", "processes": ["Idle"], "concurrency": 1}
 
 

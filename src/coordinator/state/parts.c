@@ -68,9 +68,9 @@ static int check(struct machine *machine, const Log__Entry *command, struct erro
 		const Log__Part *part = command->parts[i];
 		if (part->kind == PART_SECRET && !is_ingress_secret(to_slice(part->name)) &&
 		    machine_secret(machine, to_slice(part->name)).size == 0 &&
-		    machine_secret_count(machine) + ++secrets > USER_SECRETS_MAX) {
-			error_set(refusal, ERR_LIMIT, "the cluster has reached its limit of %d secrets; delete one",
-			          USER_SECRETS_MAX);
+		    machine_secret_count(machine, to_slice(part->name)) + ++secrets > USER_SECRETS_MAX) {
+			error_set(refusal, ERR_LIMIT, "the %s has reached its limit of %d secrets; delete one",
+			          machine_secret_limit_owner(machine), USER_SECRETS_MAX);
 		} else if (part->kind == PART_TOKEN) {
 			struct token_count count = {machine->now, to_slice(part->name), ++tokens};
 			code = catalog_tokens(machine->catalog, count_token, &count);

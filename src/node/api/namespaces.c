@@ -377,7 +377,8 @@ bool namespace_admits(const struct request *request)
 	bool is_guarded = caller != NULL && caller->role != TOKEN_ROLE_ADMIN && caller->role != TOKEN_ROLE_SUBMIT &&
 	                  request_type_of(message)->kind == REQUEST_WRITE && message->body_case != BODY(CLOSE_SESSION);
 	if (machine_deletions(node->machine)->open != 0 && message->namespace_name[0] == '\0' &&
-	    request_changes(message) && !request_visit_fields(message, spares_deleted_namespace, (void *)(uintptr_t)request))
+	    request_changes(message) &&
+	    !request_visit_fields(message, spares_deleted_namespace, (void *)(uintptr_t)request))
 		return false;
 	if ((message->namespace_name[0] == '\0' && !is_guarded) ||
 	    (request_person(request) != NULL && !is_of_pipeline(message)))
@@ -427,7 +428,7 @@ void request_mark_command(const struct request *request, struct arena *arena, Lo
 	struct buffer person = BUFFER_EMPTY;
 	char prefix[NAME_PREFIX_SIZE];
 	if (!is_in_namespace(message) || command_kind(command) == COMMAND_OPEN_SESSION ||
-	    command_kind(command) == COMMAND_CLOSE_SESSION ||
+	    command_kind(command) == COMMAND_CLOSE_SESSION || command_kind(command) == COMMAND_DELETE_NAMESPACE ||
 	    (request_type_of(message)->reach != REACH_NAMESPACE && !request_handler_of(message)->creates_namespace))
 		return;
 	command->prefix = bytes_of(arena_string(arena, request_prefix(request, prefix)));

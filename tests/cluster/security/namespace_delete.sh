@@ -59,7 +59,7 @@ use() {
 	[ $# = 2 ] || { echo "$2" >app/note.txt && (cd app && must "$1" deploy --name api --count 0..1 --exclude out \
 		--env "PYTHONPATH=$work/sdk" -- python3 -B app.py); } || exit 1
 }
-# Prints what any table has of the previews, apart from the records of their deletions and quotas, and the answers in sessions.
+# Prints what any table has of the previews, apart from their quota, the records of that and of their deletions, and the answers in sessions.
 remains() {
 	python3 - "$data/catalog.db" <<-'END'
 		import re, sqlite3, sys
@@ -67,7 +67,7 @@ remains() {
 		for (table,) in catalog.execute("SELECT name FROM sqlite_schema WHERE type = 'table'").fetchall():
 		    columns = [row[1] for row in catalog.execute(f"PRAGMA table_info('{table}')")]
 		    for row in catalog.execute(f"SELECT * FROM '{table}'") if table not in ("namespace_deletion", "session") else []:
-		        if re.search(r"marker|\bpr\b(?!-)", repr(row)) and not (table == "audit" and row[3] in ("namespace delete", "quota set")):
+		        if re.search(r"marker|\bpr\b(?!-)", repr(row)) and table != "quota" and not (table == "audit" and row[3] in ("namespace delete", "quota set")):
 		            print(table, repr(row)[:200])
 		    for column, parent in ("instance", "pi_instance"), ("job", "job"):
 		        if column in columns:
@@ -147,7 +147,15 @@ for method, path, body in [("PUT", f"kv/marker{i}", "1") for i in range(600)] + 
 END
 must default namespace delete pr --yes
 until_true "they go in several" nothing remains
-must default namespace delete pr-2 --yes
+ci() { "$CLUSTERCTL" --address "$(head -n 1 "$data/endpoint")" --token-file "$1.token" namespace delete "$2" --yes 2>&1; }
+for name in pr-2 default; do ctl --namespace $name token create "admin-$name" --role admin >$name.token 2>/dev/null; done
+for pair in pr-2:pr pr-2:default default:pr-2 default:default; do
+	has "a confined admin is refused $pair" "$(ci "${pair%:*}" "${pair#*:}")" "permission denied"
+done
+ci pr-2 pr-2 >out || fail "a confined admin cannot delete its namespace: $(cat out)"
+has "it is told that the deletion goes on" "$(cat out)" "continues in the background"
+until_true "the cluster finishes that too" is default "SELECT count(*) FROM namespace WHERE name = 'pr-2'" 0
+same "the quotas stay" "$(value default "SELECT owner FROM quota ORDER BY 1")" "namespace:pr namespace:pr-2"
 stop_node
 start_node
 same "a restart finds no definitions" "$(value default "SELECT (SELECT count(*) FROM unit) + (SELECT count(*) FROM file)")" 0

@@ -87,6 +87,11 @@ has "a job that can never fit is refused" "$(tests 'cpu = 2')" "the quota of nam
 tests 'cpu = 0.5' >out || fail "the quota of everyone applies to a namespace: $(cat out)"
 until_true "a task over the quota waits" waits_for "quota: namespace:staging may reserve 1 CPU"
 has "the list has its use" "$(of default quota list -o jsonl)" '"owner":"namespace:staging","cpu":1,"reserved_cpu":1,"memory":null'
+of default quota set namespace:third --cpu 1 || fail "the quota of a future namespace is refused"
+ctl --namespace staging token create deployer --role view >staging.token
+same "a team lists only its own quota" "$("$CLUSTERCTL" --address "$(head -n 1 "$data/endpoint")" --token-file staging.token \
+	quota list -o jsonl 2>&1 | cut -d, -f1-3)" '{"owner":"namespace:staging","cpu":1,"reserved_cpu":1'
+has "a name that another team's token has" "$(of third token create deployer --role view 2>&1)" "exists in the namespace staging"
 has "default has no quota" "$(of default quota set namespace:default --cpu 1)" "cannot have a quota"
 has "a person has no highest priority" "$(of default quota set ann --max-priority 60)" "only a namespace"
 ctl --namespace other token create other --role read >other.token

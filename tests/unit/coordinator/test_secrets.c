@@ -59,6 +59,7 @@ static void a_full_table_takes_only_replacements(void **state)
 	assert_int_equal(changes(fixture, COMMAND_PUT_SECRET, "more", "", "value"), ERR_LIMIT);
 	assert_int_equal(changes(fixture, COMMAND_PUT_SECRET, "s7", "", "value"), 0);
 	assert_tells(fixture, "SELECT count(*), sum(version) FROM secret", "1000|1001");
+	assert_int_equal(changes(fixture, COMMAND_PUT_SECRET, "team~more", "", "value"), 0);
 }
 
 int main(void)

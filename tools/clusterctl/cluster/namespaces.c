@@ -57,7 +57,9 @@ static int await_deletion(struct context *context, const char *name)
 		}
 		code = wait_more(&waiting, "the deletion continues in the background");
 	}
-	return code == ERR_NOT_FOUND ? EXIT_DONE : code < 0 ? report(context) : code;
+	if (code == ERR_DENIED) /* The first step of a deletion revokes the namespace's tokens. */
+		fputs("The deletion has revoked this token, and continues in the background.\n", stderr);
+	return code == ERR_NOT_FOUND || code == ERR_DENIED ? EXIT_DONE : code < 0 ? report(context) : code;
 }
 
 /* Without a confirmation, the cluster refuses a namespace that is in use. One of release 0.11 always does. */

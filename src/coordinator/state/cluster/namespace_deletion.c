@@ -233,7 +233,6 @@ static void forget_definitions(const struct step *step)
 	registry_forget(machine->registry, step->prefix);
 	effect_add(machine, EFFECT_NAMESPACE_EMPTIED, 0)->key = text_create(step->prefix);
 	effect_add(machine, EFFECT_VOLUME_CHOSEN, 0);
-	effect_add(machine, EFFECT_QUOTAS_CHANGED, 0);
 }
 
 static int delete_some(const struct step *step, struct namespace_deletion *row)
@@ -261,16 +260,13 @@ static int delete_some(const struct step *step, struct namespace_deletion *row)
 	return code != 0 ? code : save(machine, row);
 }
 
-/* The leader and the administrator can write these two tables without the namespace. */
+/* The leader can record a problem without the namespace. */
 static int finish(const struct step *step, struct namespace_deletion *row)
 {
 	struct catalog *catalog = step->machine->catalog;
 	int code = catalog_namespace_clear(catalog, step->name, "problem_record");
 	if (code == 0)
-		code = catalog_namespace_clear(catalog, step->name, "quota");
-	if (code == 0)
 		code = catalog_namespace_delete(catalog, step->name);
-	effect_add(step->machine, EFFECT_QUOTAS_CHANGED, 0);
 	row->state = DELETION_FINISHED;
 	return code != 0 ? code : save(step->machine, row);
 }

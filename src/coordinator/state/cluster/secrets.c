@@ -6,6 +6,8 @@
 #include "catalog/tables/secrets.h"
 #include "coordinator/state/internal.h"
 
+constexpr unsigned FEATURE_TEAM_SECRETS = 13; /* The limit of secrets counts for each namespace. */
+
 struct stored_secret {
 	struct text *name;
 	struct text *envelope;
@@ -58,12 +60,19 @@ struct slice machine_next_secret(const struct machine *machine, struct slice nam
 	return next != NULL ? text_slice(next->name) : SLICE("");
 }
 
-size_t machine_secret_count(const struct machine *machine)
+size_t machine_secret_count(const struct machine *machine, struct slice name)
 {
 	size_t count = 0;
 	for (const struct stored_secret *secret = machine->secrets; secret != NULL; secret = secret->hh.next)
-		count += !is_ingress_secret(text_slice(secret->name));
+		count += !is_ingress_secret(text_slice(secret->name)) &&
+		         (machine->version < FEATURE_TEAM_SECRETS ||
+		          slice_equal(name_prefix(text_slice(secret->name)), name_prefix(name)));
 	return count;
+}
+
+const char *machine_secret_limit_owner(const struct machine *machine)
+{
+	return machine->version >= FEATURE_TEAM_SECRETS ? "namespace" : "cluster";
 }
 
 static void load_row(void *context, const struct catalog_secret *row)
@@ -98,9 +107,9 @@ void secrets_forget_namespace(struct machine *machine, struct slice prefix)
 static int put(struct machine *machine, struct slice name, struct slice envelope, struct answer *ret_answer)
 {
 	if (find(machine, name) == NULL && !is_ingress_secret(name) &&
-	    machine_secret_count(machine) >= USER_SECRETS_MAX) {
-		*ret_answer = answer_error(ERR_LIMIT, "the cluster has reached its limit of %d secrets; delete one",
-		                           USER_SECRETS_MAX);
+	    machine_secret_count(machine, name) >= USER_SECRETS_MAX) {
+		*ret_answer = answer_error(ERR_LIMIT, "the %s has reached its limit of %d secrets; delete one",
+		                           machine_secret_limit_owner(machine), USER_SECRETS_MAX);
 		return 0;
 	}
 	struct catalog_secret row = {.name = name, .updated_ms = machine->now, .envelope = envelope};

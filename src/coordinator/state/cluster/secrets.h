@@ -14,7 +14,10 @@ struct secret_version {
 struct secret_version machine_secret_version(const struct machine *machine, struct slice name); /* zeros: none */
 /* The name of the secret after this one, or with an empty name of the first; empty at the end. */
 struct slice machine_next_secret(const struct machine *machine, struct slice name);
-size_t machine_secret_count(const struct machine *machine); /* without those of the ingress */
+/* Counts the secrets that share a limit with this stored name. Those of the ingress have no limit. */
+size_t machine_secret_count(const struct machine *machine, struct slice name);
+/* Returns what has that limit, for a message: "namespace" or "cluster". */
+const char *machine_secret_limit_owner(const struct machine *machine);
 
 /* secret_users.c: {"warning": …} if a job or process uses the secret, otherwise NULL. */
 struct text *secret_users_warning(const struct machine *machine, struct slice name);

@@ -333,7 +333,7 @@ static int check_own_volumes(const struct plan *plan, struct error *refusal)
 static int check_up(struct plan *plan, struct error *refusal)
 {
 	struct registration trial = {0};
-	size_t secrets = machine_secret_count(plan->machine);
+	size_t secrets = machine_secret_count(plan->machine, to_slice(plan->change->name));
 	for (size_t i = 0; i < plan->change->n_items; i++) {
 		const Log__ProjectItem *item = plan->change->items[i];
 		secrets += machine_secret(plan->machine, to_slice(item->name)).size == 0;
@@ -342,8 +342,8 @@ static int check_up(struct plan *plan, struct error *refusal)
 			buffer_format(&plan->changes.secrets, "%.*s\n", SLICE_ARGS(to_slice(item->name)));
 	}
 	if (secrets > USER_SECRETS_MAX)
-		return error_set(refusal, ERR_LIMIT, "the cluster would exceed its limit of %d secrets; delete some",
-		                 USER_SECRETS_MAX);
+		return error_set(refusal, ERR_LIMIT, "the %s would exceed its limit of %d secrets; delete some",
+		                 machine_secret_limit_owner(plan->machine), USER_SECRETS_MAX);
 	if (check_own_volumes(plan, refusal) != 0 || plan->command->register_->n_files == 0)
 		return refusal->code;
 	int code = register_command(plan->machine, plan->command, true, &trial, NULL, refusal);

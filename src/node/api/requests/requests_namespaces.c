@@ -41,7 +41,12 @@ void request_delete_namespace(const struct request *request)
 	const Clusterd__Wire__DeleteNamespace *body = request->message->delete_namespace;
 	const char *chosen = request->message->namespace_name;
 	struct error error;
-	if (namespace_check(slice_of(body->name), &error) != 0)
+	if (request_is_confined(request) && (!namespace_has_prefix(chosen) || strcmp(chosen, body->name) != 0))
+		request_refuse(request, ERR_DENIED,
+		               "permission denied: token \"%s\" is confined to the namespace %s, and can delete %s",
+		               request->message->caller->name, chosen,
+		               namespace_has_prefix(chosen) ? "no other" : "no namespace");
+	else if (namespace_check(slice_of(body->name), &error) != 0)
 		request_refuse(request, error.code, "%s", error.text);
 	else if (namespace_has_prefix(chosen) && strcmp(chosen, body->name) != 0)
 		request_refuse(request, ERR_UNSUPPORTED, CHANGES_CLUSTER, chosen);

@@ -1,7 +1,9 @@
 /* The requests that change partitions and quotas, and that list the quotas with their use. See records/policy.h. */
 #include "base/json_writer.h"
 #include "catalog/tables/jobs/policy.h"
+#include "node/api/access.h"
 #include "node/api/handlers.h"
+#include "node/api/namespaces.h"
 #include "node/jobs/jobs.h"
 #include "workflow/jobs/job.h"
 
@@ -116,6 +118,14 @@ static bool has_name(struct slice names, const char *name)
 	return at < names.size;
 }
 
+/* A confined token sees only the quota of its namespace. A person shares the machines with all owners, and sees them. */
+static bool sees_owner(const struct request *request, struct slice owner)
+{
+	return !request_is_confined(request) || request_person(request) != nullptr ||
+	       (owner_is_namespace(owner) &&
+	        slice_is(name_without_prefix(SLICE(OWNER_NAMESPACE), owner), request->message->namespace_name));
+}
+
 /* The owners with a row come first. If there is a quota for everyone, the other people with unfinished jobs follow. */
 void request_list_quotas(const struct request *request)
 {
@@ -127,7 +137,8 @@ void request_list_quotas(const struct request *request)
 		quotas_list_people(request->node, &owners);
 	json_begin_array(&json, NULL);
 	for (size_t at = 0; at < owners.size && code == 0; at += strlen(owners.data + at) + 1) {
-		if (at < stored || !has_name((struct slice){owners.data, stored}, owners.data + at))
+		if (sees_owner(request, slice_of(owners.data + at)) &&
+		    (at < stored || !has_name((struct slice){owners.data, stored}, owners.data + at)))
 			code = write_owner(request->node, owners.data + at, &json);
 	}
 	json_end_array(&json);
