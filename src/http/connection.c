@@ -183,13 +183,19 @@ void connection_abort(struct http_connection *connection)
 		connection_free(connection);
 }
 
+/* The deletion of a namespace revokes its tokens, and still gets its response. Its token is checked when it is sent. */
+static bool may_revoke_its_token(const struct exchange *exchange)
+{
+	return exchange->route != nullptr && exchange->route->request == BODY(DELETE_NAMESPACE);
+}
+
 void listener_check_tokens(struct http *http)
 {
 	struct http_connection *next;
 	/* A response moves its connection to the end of the list, where it is visited again without an exchange. */
 	for (struct http_connection *at = TAILQ_FIRST(&http->listener->connections); at != NULL; at = next) {
 		next = TAILQ_NEXT(at, link);
-		if (at->exchange != NULL && at->exchange->authenticated)
+		if (at->exchange != NULL && at->exchange->authenticated && !may_revoke_its_token(at->exchange))
 			auth_check_still_valid(at->exchange);
 	}
 }

@@ -109,6 +109,12 @@ class Access(NodeTest):
                     response = self.agent.request(method.upper(), url, None, bearer(token))
                     self.assertEqual(response.status, 400 if role in intended_roles(route) else 403, (route, role))
 
+    def test_a_token_that_deletes_its_namespace_gets_the_response(self) -> None:
+        token = self.leader.ctl("--namespace", "preview", "token", "create", "ci", "--role", "admin").stdout.strip()
+        response = self.follower.request("DELETE", "/v1/namespaces/preview?with_content=true", None, bearer(token))
+        self.assertEqual(response.status, 200)
+        until(lambda: status(self.follower, token) == 401)
+
     def test_every_route_with_the_credential_of_a_task(self) -> None:
         if not can_sandbox():
             self.skipTest("no sandbox")

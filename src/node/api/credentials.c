@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "node/api/access.h"
+#include "node/api/forward.h"
 #include "wire/crypto/secret.h"
 #include "wire/crypto/ticket.h"
 #include "workflow/jobs/job.h"
@@ -25,12 +26,14 @@ struct entry {
 struct binding {
 	uint64_t connection;
 	struct entry *entry; /* NULL: the credential has ended */
+	bool closes_later;
 	UT_hash_handle hh;
 };
 
 struct credentials {
 	struct entry *entries;
 	struct binding *bindings;
+	bool has_later_closes;
 	bool has_cluster_tokens;
 	uint64_t secret_revision;
 	unsigned char cluster_identity[TOKEN_IDENTITY_SIZE]; /* of DIR/token */
@@ -74,6 +77,24 @@ static struct entry *entry_find(const struct credentials *table, const unsigned 
 	return entry;
 }
 
+/* A token that deletes its own namespace revokes itself, and a follower can apply that before the leader's response arrives.
+ * The client could never ask again, so its connection stays open, without rights, until it has the response. */
+static void close_answered(struct node *node)
+{
+	struct credentials *table = node->api->credentials;
+	struct error error;
+	error_set(&error, ERR_DENIED, "the token has been revoked or has expired");
+	table->has_later_closes = false;
+	for (struct binding *binding = table->bindings; binding != nullptr; binding = binding->hh.next) {
+		if (!binding->closes_later)
+			continue;
+		binding->closes_later = forward_awaits_deletion(node, binding->connection);
+		table->has_later_closes |= binding->closes_later;
+		if (!binding->closes_later && node->host->clients.close != nullptr)
+			node->host->clients.close(node->context, binding->connection, &error);
+	}
+}
+
 static void entry_disconnect(struct node *node, struct entry *entry, const char *reason)
 {
 	struct credentials *table = node->api->credentials;
@@ -85,7 +106,9 @@ static void entry_disconnect(struct node *node, struct entry *entry, const char 
 		if (binding->entry != entry)
 			continue;
 		binding->entry = NULL;
-		if (node->host->clients.close != NULL)
+		binding->closes_later = code == ERR_DENIED && forward_awaits_deletion(node, binding->connection);
+		table->has_later_closes |= binding->closes_later;
+		if (!binding->closes_later && node->host->clients.close != NULL)
 			node->host->clients.close(node->context, binding->connection, &error);
 	}
 }
@@ -169,6 +192,8 @@ void credentials_turn(struct node *node)
 	struct entry *entry;
 	struct entry *next;
 	follow_secret(node);
+	if (table->has_later_closes)
+		close_answered(node);
 	if (table->next_expiry == MSEC_NEVER && table->last_expiry == 0)
 		return;
 	msec wall = node->host->clock.wall(node->context);

@@ -479,6 +479,19 @@ void forward_to(const struct request *request, uint64_t member)
 	look_at(request->node, parked);
 }
 
+bool forward_awaits_deletion(const struct node *node, uint64_t connection)
+{
+	struct arena arena = {};
+	struct slice payload;
+	const struct parked *parked = node->api->forwarding->parking.items;
+	while (parked != nullptr && (parked->connection != connection ||
+	                             parked_read(parked, &arena, &payload, &(struct error){})->body_case !=
+	                                     CLUSTERD__WIRE__REQUEST__BODY_DELETE_NAMESPACE))
+		parked = parked->hh.next;
+	arena_finish(&arena);
+	return parked != nullptr;
+}
+
 void forward_forget(struct node *node, uint64_t id)
 {
 	struct parked *parked = parked_find(&node->api->forwarding->parking, id);

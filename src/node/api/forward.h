@@ -22,6 +22,8 @@ bool forward_withholds_refusal(struct node *node, uint64_t connection, uint32_t 
 void forward_request(const struct request *request);
 /* Takes a request for this member, another one than this node: it is answered by it, or refused when it cannot be reached. */
 void forward_to(const struct request *request, uint64_t member);
+/* Whether this connection waits for the leader's response to the deletion of a namespace. */
+bool forward_awaits_deletion(const struct node *node, uint64_t connection);
 /* Nobody wants the answer any more. */
 void forward_forget(struct node *node, uint64_t id);
 

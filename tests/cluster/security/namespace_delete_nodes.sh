@@ -54,6 +54,13 @@ for name in b c; do start $name --join "$(address_of a)"; done
 agent=(--role agent --join "$(address_of a)" --join "$(address_of b)" --tag edge=1)
 start edge "${agent[@]}"
 until_true "three servers vote" voters_are 3 a
+for name in a b c edge a b c; do
+	of a --namespace own token create own --role admin >own.token 2>/dev/null
+	of $name --namespace own kv put a b >/dev/null 2>&1
+	"$CLUSTERCTL" --address "$(head -n 1 $name/endpoint)" --token-file own.token namespace delete own --yes 2>out ||
+		fail "a token that deletes its namespace through $name gets no response: $(cat out)"
+	until_true "the deletion through $name goes on" is_gone
+done
 write first && must job run pr.flow
 check_runs first
 must namespace delete pr --yes
