@@ -192,6 +192,14 @@ void node_on_read_ready(struct node *node, uint64_t id, int result)
 	consistency_read_ready(node, id, result);
 }
 
+/* --- events of jobs ------------------------------------------------------------------------------------------------ */
+
+bool node_on_namespace_forgotten(struct node *node, struct slice prefix, uint64_t index)
+{
+	metrics_forget_namespace(&node->metrics, prefix);
+	return node_committed_index(node) >= index;
+}
+
 /* --- events of the cluster ----------------------------------------------------------------------------------------- */
 
 void node_on_member_updated(struct node *node, uint64_t member)

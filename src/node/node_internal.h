@@ -107,6 +107,9 @@ void node_on_voter_replaced(struct node *node, uint64_t member);
 void node_on_left(struct node *node); /* this node leaves the cluster now */
 void node_on_leave_refused(struct node *node, const struct error *error);
 
+/* The definitions of a deleted namespace were gone at this applied index. Returns whether that has been committed. */
+bool node_on_namespace_forgotten(struct node *node, struct slice prefix, uint64_t index);
+
 /* Append one field to the JSON object of `status`. */
 static inline void status_text(struct buffer *out, const char *name, const char *value)
 {

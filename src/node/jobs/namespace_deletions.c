@@ -184,10 +184,9 @@ static bool clean(struct node *node)
 		deletions->forgotten_at = machine_applied_index(node->machine) + 1;
 		node_request_commit(node);
 	}
-	if (node_committed_index(node) + 1 < deletions->forgotten_at ||
+	if (!node_on_namespace_forgotten(node, prefix, deletions->forgotten_at - 1) ||
 	    !clean_host(node, current->name, current->stamp))
 		return false;
-	metrics_forget_namespace(&node->metrics, prefix);
 	registry_free_forgotten(machine_registry(node->machine), prefix);
 	deletions->cleaned_until = current->stamp;
 	return true;
