@@ -193,9 +193,8 @@ static int apply_entry(struct node *node, uint64_t index, uint64_t term, struct 
 		node_tell(node, WAIT_CONFIGURATION, index);
 	if (code == 0 && kind == COMMAND_STORED_FILES)
 		uploads_recorded(node, index);
-	if (code == 0 &&
-	    (kind == COMMAND_TOKEN || kind == COMMAND_REENCRYPT || kind == COMMAND_CORRECT_CLOCK || has_parts ||
-	     revokes_tokens))
+	if (code == 0 && (kind == COMMAND_TOKEN || kind == COMMAND_REENCRYPT || kind == COMMAND_CORRECT_CLOCK ||
+	                  has_parts || revokes_tokens))
 		tokens_changed(node);
 	if (code == 0 && kind == COMMAND_COMPARE)
 		node->apply->compare_due = index;

@@ -16,7 +16,7 @@
 
 #define HOUSEKEEPING_MS 5000
 #define LEASED_SESSIONS_MS 500 /* where sessions have a time to live of their own */
-#define EXPIRING_MS 15 /* from one command that deletes finished instances to the next, while there are more */
+#define EXPIRING_MS 15         /* from one command that deletes finished instances to the next, while there are more */
 
 void node_fail(struct node *node, const struct error *error)
 {

@@ -55,9 +55,9 @@ static bool members_blocks(const Clusterd__Wire__Request *request)
 	return request->members->seen != 0;
 }
 
-#define TYPE(type, kind, route, permission, reach, tokens, blocks, ...) \
-	[BODY(type)] = {WIRE_REQUEST_##type, REQUEST_##kind, ROUTE_##route, blocks, \
-	                PERMISSION_##permission, REACH_##reach, tokens},
+#define TYPE(type, kind, route, permission, reach, tokens, blocks, ...)                 \
+	[BODY(type)] = {WIRE_REQUEST_##type,     REQUEST_##kind, ROUTE_##route, blocks, \
+	                PERMISSION_##permission, REACH_##reach,  tokens},
 static const struct request_type types[] = {REQUEST_TYPES(TYPE)};
 
 const struct request_type *request_type_find(uint32_t number)
@@ -67,8 +67,8 @@ const struct request_type *request_type_find(uint32_t number)
 
 const struct request_type *request_type_of(const Clusterd__Wire__Request *request)
 {
-	static const struct request_type unknown = {"unknown", 1, REQUEST_READ, ROUTE_THIS_NODE, never,
-	                                            PERMISSION_ANY, REACH_CLUSTER, FOR_ROLES};
+	static const struct request_type unknown = {
+		"unknown", 1, REQUEST_READ, ROUTE_THIS_NODE, never, PERMISSION_ANY, REACH_CLUSTER, FOR_ROLES};
 	const struct request_type *type = request_type_find(request->body_case);
 	return type != NULL ? type : &unknown;
 }
@@ -183,6 +183,7 @@ static const struct named_field {
 struct walk {
 	named_field_visitor *visit;
 	void *context;
+	bool only_stored; /* It visits only the texts that have a tilde. */
 };
 
 static enum field_kind kind_of_part(const Clusterd__Wire__Part *part)
@@ -230,6 +231,15 @@ static const struct named_field *find_field(const ProtobufCMessage *message, uin
 	return NULL;
 }
 
+/* Every change is walked, so this spares most fields the search of the table. */
+static bool is_wanted(const struct walk *walk, const ProtobufCFieldDescriptor *field, void *values, size_t index)
+{
+	if (field->type != PROTOBUF_C_TYPE_STRING)
+		return field->type == PROTOBUF_C_TYPE_UINT64 && !walk->only_stored && ((uint64_t *)values)[index] != 0;
+	const char *text = ((char **)values)[index];
+	return !walk->only_stored || (text[0] != '\0' && strchr(text, '~') != nullptr);
+}
+
 static bool visit_message(const struct walk *walk, const ProtobufCMessage *message)
 {
 	bool goes_on = true;
@@ -238,8 +248,7 @@ static bool visit_message(const struct walk *walk, const ProtobufCMessage *messa
 		const void *quantifier = (const char *)message + field->quantifier_offset;
 		void *values = (char *)(uintptr_t)message + field->offset;
 		bool is_repeated = field->label == PROTOBUF_C_LABEL_REPEATED;
-		bool may_be_named = field->type == PROTOBUF_C_TYPE_STRING || field->type == PROTOBUF_C_TYPE_UINT64;
-		const struct named_field *named = may_be_named ? find_field(message, field->id) : NULL;
+		const struct named_field *named;
 		size_t count = is_repeated ? *(const size_t *)quantifier
 		                           : (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) == 0 ||
 		                                     *(const uint32_t *)quantifier == field->id;
@@ -247,21 +256,32 @@ static bool visit_message(const struct walk *walk, const ProtobufCMessage *messa
 		for (size_t k = 0; k < count && goes_on; k++) {
 			if (field->type == PROTOBUF_C_TYPE_MESSAGE)
 				goes_on = visit_message(walk, ((ProtobufCMessage **)values)[k]);
-			else if (named != NULL && field->type == PROTOBUF_C_TYPE_STRING)
+			else if (!is_wanted(walk, field, values, k) || (named = find_field(message, field->id)) == NULL)
+				continue;
+			else if (field->type == PROTOBUF_C_TYPE_STRING)
 				goes_on = visit_text(walk, message, named->kind, (char **)values + k);
-			else if (named != NULL && ((uint64_t *)values)[k] != 0)
+			else
 				goes_on = walk->visit(walk->context, named->kind, NULL, ((uint64_t *)values)[k]);
 		}
 	}
 	return goes_on;
 }
 
-bool request_visit_fields(const Clusterd__Wire__Request *request, named_field_visitor *visit, void *context)
+static bool visit_request(const Clusterd__Wire__Request *request, struct walk walk)
 {
-	const struct walk walk = {visit, context};
 	bool goes_on = visit_text(&walk, &request->base, FIELD_TEXT, (char **)(uintptr_t)&request->idempotency_key);
 	for (size_t i = 0; i < request->n_parts && goes_on; i++)
 		goes_on = visit_message(&walk, &request->parts[i]->base);
 	/* All members of the union are pointers to messages. */
 	return goes_on && (request->body_case == 0 || visit_message(&walk, (const ProtobufCMessage *)request->start));
+}
+
+bool request_visit_fields(const Clusterd__Wire__Request *request, named_field_visitor *visit, void *context)
+{
+	return visit_request(request, (struct walk){visit, context, false});
+}
+
+bool request_visit_stored_names(const Clusterd__Wire__Request *request, named_field_visitor *visit)
+{
+	return visit_request(request, (struct walk){visit, nullptr, true});
 }

@@ -19,6 +19,8 @@
 	"permission denied: token \"%s\" is confined to the namespace default, and cannot control personal jobs"
 
 bool request_changes(const Clusterd__Wire__Request *request);
+/* This is request_visit_fields without a context. It may skip ids, and the texts that have no tilde. */
+bool request_visit_stored_names(const Clusterd__Wire__Request *request, named_field_visitor *visit);
 
 /* Personal jobs have no prefix, so a token that is confined to `default` sees them. They are not its own, though. */
 static inline bool request_must_spare_personal_jobs(const Clusterd__Wire__Request *request)

@@ -184,8 +184,8 @@ struct work *suspects_next(struct dispatch *dispatch, msec now, struct place **r
 
 /* dispatch_limits.c */
 void limits_init(struct dispatch *dispatch);
-void limits_attach(struct dispatch *dispatch, struct waiting *queue); /* a new queue */
-void limits_clear(struct dispatch *dispatch);                         /* no call or reservation is left */
+void limits_attach(struct dispatch *dispatch, struct waiting *queue);         /* a new queue */
+void limits_clear(struct dispatch *dispatch);                                 /* no call or reservation is left */
 void limits_forget_namespace(struct dispatch *dispatch, struct slice prefix); /* likewise, of that namespace */
 void lane_add(struct dispatch *dispatch, struct work *work);
 void lane_remove(struct dispatch *dispatch, struct work *work, bool served);

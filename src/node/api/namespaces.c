@@ -116,7 +116,7 @@ bool namespace_apply(struct request *request, const struct credential *credentia
 {
 	const char *chosen = request->message->namespace_name, *own = credential->scope.namespace;
 	if (chosen[0] == '\0' && own[0] == '\0' && !token_role_is_scoped(credential->role)) {
-		if (!request_changes(request->message) || request_visit_fields(request->message, lacks_prefix, nullptr))
+		if (!request_changes(request->message) || request_visit_stored_names(request->message, lacks_prefix))
 			return true;
 		chosen = NAMESPACE_DEFAULT;
 	} else if (strcmp(chosen, NAMESPACE_ALL) == 0) {

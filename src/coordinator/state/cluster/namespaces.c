@@ -29,7 +29,8 @@ static int check(struct machine *machine, struct slice name, struct slice person
 		                           "cannot create the namespace %.*s, because the cluster has %s that begin "
 		                           "with that name and a tilde; choose another name%s",
 		                           SLICE_ARGS(name), buffer_string(&text),
-		                           machine->version >= FEATURE_FULL_DELETE && slice_is(buffer_slice(&text), LEFT_DEFINITIONS)
+		                           machine->version >= FEATURE_FULL_DELETE &&
+		                                           slice_is(buffer_slice(&text), LEFT_DEFINITIONS)
 		                                   ? ", or remove them with `clusterctl namespace delete`"
 		                                   : "");
 	buffer_finish(&text);
@@ -68,16 +69,17 @@ static int check_deletion(struct machine *machine, const Log__DeleteNamespace *c
 		return code;
 	bool ignores_mode = exists && machine->version >= FEATURE_COMPOSE_MODE;
 	if ((code = jobs_flush(machine)) == 0)
-		code = catalog_namespace_find_content(machine->catalog, name, slice_of(ignores_mode ? COMPOSE_MODE_KEY : ""),
-		                                      &what);
+		code = catalog_namespace_find_content(machine->catalog, name,
+		                                      slice_of(ignores_mode ? COMPOSE_MODE_KEY : ""), &what);
 	if (what.size != 0 && exists)
 		*ret_answer = answer_error(ERR_CONFLICT, "the namespace %.*s still has %s; delete them first",
 		                           SLICE_ARGS(name), buffer_string(&what));
 	else if (what.size != 0)
-		*ret_answer = answer_error(ERR_CONFLICT,
-		                           "cannot free the name %.*s, because the namespace default has %s that begin with "
-		                           "that name and a tilde",
-		                           SLICE_ARGS(name), buffer_string(&what));
+		*ret_answer = answer_error(
+			ERR_CONFLICT,
+			"cannot free the name %.*s, because the namespace default has %s that begin with "
+			"that name and a tilde",
+			SLICE_ARGS(name), buffer_string(&what));
 	buffer_finish(&what);
 	if (code == 0 && ret_answer->code == 0 && !exists) /* The row keeps `default` from making more of them. */
 		code = catalog_namespace_insert(machine->catalog, name, SLICE(""));
