@@ -46,10 +46,10 @@ struct derived {
 
 struct registry {
 	struct named *names;
-	struct unit *units; /* the last one first */
-	struct unit *released; /* owns the released builds, and the names of projects */
-	struct unit *to_free; /* the rest of their units, until registry_free_released */
-	struct registry *forgotten; /* This list has the definitions of deleted namespaces; see forgotten.h. */
+	struct unit *units;            /* the last one first */
+	struct unit *released;         /* owns the released builds, and the names of projects */
+	struct unit *to_free;          /* the rest of their units, until registry_free_released */
+	struct registry *forgotten;    /* This list has the definitions of deleted namespaces; see forgotten.h. */
 	char prefix[NAME_PREFIX_SIZE]; /* A member of that list has the prefix of its namespace. */
 	uint32_t since;
 	bool is_loading; /* in registry_load_unit */

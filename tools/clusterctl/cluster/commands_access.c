@@ -55,8 +55,9 @@ static const struct command_line commands[] = {
 		.example = "clusterctl namespace delete staging",
 		.values_min = 1,
 		.values_max = 1,
-		.flags = {{"--yes", NULL, NULL, "do not ask; without it, a script can delete only a namespace that is not in use"},
-	                  {"--dry-run", NULL, NULL, "only show what it has"}},
+		.flags = {{"--yes", NULL, NULL,
+                           "do not ask; without it, a script can delete only a namespace that is not in use"},
+                          {"--dry-run", NULL, NULL, "only show what it has"}},
 		.run = run_namespace_delete,
 	},
 	{
