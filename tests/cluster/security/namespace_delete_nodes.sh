@@ -32,22 +32,18 @@ has_no() { ! grep -rqsw "$1" edge --exclude='agent.db*'; }
 
 # ---- A name that release 0.11 has used up ----
 at=a
-if [ -n "${CLUSTERD_BUILD_0_11:-}" ]; then
-	CLUSTERD=$CLUSTERD_BUILD_0_11/src/daemon/clusterd start a
-	until_true "release 0.11 has its version" has_version 12
-	write zeroth && must process register pr.flow
-	of a namespace delete pr || fail "release 0.11 does not delete an empty namespace"
-	stop_member a && restart a
-	until_true "the cluster is upgraded" has_version 13
-	has "the name is used up" "$(pr kv put a b)" "remove them with \`clusterctl namespace delete"
-	of a kv put pr~mine 1 >/dev/null
-	has "a key of default with that prefix is never deleted" "$(of a namespace delete pr --yes 2>&1)" "the namespace default has keys"
-	of a kv delete pr~mine >/dev/null
-	same "otherwise a deletion frees the name" "$(of a namespace delete pr 2>&1)" ""
-else
-	echo "skipped: CLUSTERD_BUILD_0_11 is not set"
-	start a
-fi
+released=$(CLUSTERD_TEST_JOBS=1 "$(dirname "$0")/../../../tools/released-build" 0.11 clusterd) || exit
+CLUSTERD=$released/src/daemon/clusterd start a
+until_true "release 0.11 has its version" has_version 12
+write zeroth && must process register pr.flow
+of a namespace delete pr || fail "release 0.11 does not delete an empty namespace"
+stop_member a && restart a
+until_true "the cluster is upgraded" has_version 13
+has "the name is used up" "$(pr kv put a b)" "remove them with \`clusterctl namespace delete"
+of a kv put pr~mine 1 >/dev/null
+has "a key of default with that prefix is never deleted" "$(of a namespace delete pr --yes 2>&1)" "the namespace default has keys"
+of a kv delete pr~mine >/dev/null
+same "otherwise a deletion frees the name" "$(of a namespace delete pr 2>&1)" ""
 
 # ---- A live agent ----
 for name in b c; do start $name --join "$(address_of a)"; done
