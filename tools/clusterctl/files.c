@@ -416,7 +416,7 @@ void allow_time_for_files(struct context *context, struct slice text)
 	int code = try_row(context, SQL(FILE_ANY_STORED, buffer_string(&hashes)), &row);
 	if (code == 0 && row.size != 0)
 		allow_time(context, MSEC_NEVER);
-	else if (code == 0 || code == ERR_DENIED) /* A confined token cannot read that table. */
+	else if (code == 0 || code == ERR_DENIED) /* The node denies the query above to a confined token. */
 		warn_if_absent(context, text);
 	buffer_finish(&hashes);
 }

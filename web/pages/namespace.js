@@ -5,7 +5,7 @@ import { capitalize, count } from "../lib/format.js";
 import { confirmAction, toast } from "../components/dialog.js";
 import { button, facts } from "../components/widgets.js";
 
-/** The node counts no further. */
+/** The node counts at most this many things of each kind in a namespace. */
 const COUNTED_MAX = 10000;
 
 /** @param {import("../lib/view.js").View} view @param {string} name */

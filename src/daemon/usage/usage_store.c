@@ -239,7 +239,7 @@ msec usage_store_read(struct usage_store *store, const char *job, msec from, mse
 	return step;
 }
 
-/* The name is the last word of a line. */
+/* Removes the samples whose name has the prefix. Each line of the file ends with its sample's name. */
 static int forget_in_file(const char *path, const char *prefix, struct error *error)
 {
 	struct buffer kept = BUFFER_EMPTY;

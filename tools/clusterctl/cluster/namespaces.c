@@ -7,7 +7,7 @@
 
 #include <unistd.h>
 
-constexpr int COUNTED_MAX = 10000; /* The node counts no further. */
+constexpr int COUNTED_MAX = 10000; /* The node counts at most this many things of each kind in a namespace. */
 
 int run_namespace_list(struct context *context, const struct arguments *arguments)
 {
