@@ -172,10 +172,12 @@ class TopicClients(ClientsTest):
         self.addCleanup(os.close, terminal)
         command = [CLUSTERCTL, "--data-dir", str(self.node.directory), "lock", "list"]
         with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=terminal) as holder:
-            ready = select.select([screen], [], [], 30 * SLOWNESS)[0]
+            shown = b""  # A terminal may pass one line on in several pieces.
+            while not shown.endswith(b"\n") and select.select([screen], [], [], 30 * SLOWNESS)[0]:
+                shown += os.read(screen, 1000)
             holder.terminate()
             self.assertRegex(holder.communicate()[0], rb"^list \d+\n$")
-        self.assertIn(b'now holding the lock "list"', os.read(screen, 1000) if ready else b"")
+        self.assertIn(b'now holding the lock "list"', shown)
         quiet = self.spawn("lock", "list")
         until(quiet.out.read_text)
         quiet.process.terminate()
