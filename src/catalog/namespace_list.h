@@ -38,8 +38,8 @@
 
 #define NAMESPACE_TABLES(X) \
 	X("namespace", "t.name || '~' = calling_prefix() OR NOT calling_confined()", "", "", false) \
-	X("quota", "t.owner NOT GLOB 'namespace:*' OR t.owner || '~' = 'namespace:' || calling_prefix()" \
-	  " OR NOT calling_confined()", "", "", false) \
+	X("quota", "t.owner || '~' = 'namespace:' || calling_prefix() OR NOT calling_confined()" \
+	  " OR calling_person() IS NOT NULL", "", "", false) \
 	X("unit", "t.id IN (SELECT unit FROM main.process AS o WHERE {name o.name})", "", "", false) \
 	X("file", OF_OWN_UNIT, "", "", false) X("private_file", OF_OWN_UNIT, "", "", false) \
 	X("definition_reference", "{name t.name}", "name target", "", false) \
