@@ -245,7 +245,8 @@ int catalog_signals_drop(struct catalog *catalog, uint64_t instance, uint32_t co
 	NEXT(struct slice, answers, name) /* the state machine's own text */ \
 	NEXT(msec, ttl_ms, optional) \
 	NEXT(struct slice, proof, text) /* of its secret; NULL: none */ \
-	NEXT(uint64_t, node, optional) NEXT(uint64_t, job, optional) NEXT(uint64_t, allocation, optional)
+	NEXT(uint64_t, node, optional) NEXT(uint64_t, job, optional) NEXT(uint64_t, allocation, optional) \
+	NEXT(struct slice, session_prefix, filled) /* This is the prefix of the namespace that its token is confined to. */
 struct catalog_session {
 	ROW_MEMBERS(SESSION_COLUMNS)
 };

@@ -36,17 +36,16 @@ static const struct table links[] = {NAMESPACE_TABLES(WITH_LINK)};
 static const char tables_of_cluster[] = " meta setting image session ended_login stored_file node node_restart"
 	" network_tunnel personal_input partition quota account namespace_deletion ";
 /* The sweep leaves these to the other functions of this file, and to the end of the deletion. */
-static const char tables_deleted_apart[] = " pi_instance job process unit file private_file namespace ";
+static const char tables_deleted_apart[] = " pi_instance job process unit file private_file namespace token ";
 
 /* The link of these tables is missing, or also admits rows of others. */
 static const struct table own_links[] = {
 	{"audit", "{name t.object}"},
 	{"file_upload", "({name t.owner} OR t.owner GLOB 'token *@' || ?1)"},
 	{"link_revocation", "({name substr(t.target, instr(t.target, ' ') + 1)} OR t.target GLOB 'issuer *@' || ?1"
-	                    " OR t.target GLOB 'issuer job:' || ?1 || '~*')"},
+	                    " OR t.target GLOB 'issuer job:' || ?1 || '~*' OR t.revoker_prefix = ?1 || '~')"},
 	{"network_address", "{name t.job}"},
 	{"problem_record", "({name t.subject} OR t.subject GLOB 'all-jobs/' || ?1 || '~*')"},
-	{"token", "t.namespace = ?1"},
 	{"unpublished_event", "{name t.process}"},
 };
 

@@ -571,6 +571,8 @@ static const char *const migrations[CATALOG_SCHEMA_VERSION] = {
 	SCHEMA_14_EVENT_LOG
 	SCHEMA_14_NAMESPACE_DELETION
 	"ALTER TABLE quota ADD COLUMN max_priority INTEGER;"
+	"ALTER TABLE session ADD COLUMN session_prefix TEXT;"
+	"ALTER TABLE link_revocation ADD COLUMN revoker_prefix TEXT;"
 	"CREATE INDEX pi_instance_waiting ON pi_instance (process, phase) WHERE " SQL_INSTANCE_WAITS ";"
 };
 

@@ -341,6 +341,7 @@ struct node_config {
 #define NODE_WAITERS_MAX 10000u /* requests of one connection that wait for their answer */
 /* Non-blocking requests may exceed that limit by this many, so a client with many watches can still renew its leases. */
 #define NODE_WAITERS_MORE 2000u
+/* The most sessions, and the most leases, that one namespace can have. */
 #define NODE_SESSIONS_MAX 10000u
 #define NODE_LEASES_MAX 100000u
 #define NODE_ANSWERS_MAX 10000u /* of one session, which its client does not say it has */

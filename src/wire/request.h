@@ -85,7 +85,7 @@ enum field_kind {
 	FIELD_PATTERNS, /* records/name_patterns.h */
 	FIELD_TEXT,     /* a key, queue, topic or project, which may have a tilde of its own */
 	FIELD_PREFIX,   /* such a text that gets the prefix even if it is empty */
-	FIELD_TOKEN,    /* the name of a token that a request creates besides; tokens are global */
+	FIELD_TOKEN,    /* the name of a token, which is stored as NAME@NAMESPACE outside `default` */
 	FIELD_INSTANCE, /* This and the rest are ids. */
 	FIELD_JOB,
 	FIELD_REQUEST,

@@ -15,6 +15,8 @@ check_namespaces() { # NODE
 	same "each namespace has its own key" "$(of "$1" kv get owner) $(staging "$1" kv get owner)" "default staging"
 	same "a token is still confined" "$(with_token "$1" ci kv get owner)" staging
 	fails "and cannot choose another namespace" staging with_token "$1" ci --namespace default kv get owner
+	fails "it keeps its name" "token ci already exists" staging "$1" token create ci --role read
+	succeeds "and is revoked by that name" "" staging "$1" token revoke ci --links
 	until_true "each service returns to its own volume, with its own secret" have_restarted "$1"
 }
 

@@ -406,8 +406,8 @@ class Boundaries(NodeTest):
         self.node.post(f"/v1/instances/{self.ids['other']['instance']}/links", {})
         self.assertIn("namespace default", self.refusal("admin", "POST", "/ns/own/v1/backups", {}))
 
-        self.assertIn("does not belong", self.refusal("admin", "DELETE", "/ns/own/v1/tokens/write"))
-        self.assertIn("does not belong", self.refusal("admin", "DELETE", "/ns/default/v1/tokens/write-own"))
+        self.assertIn("no token write@own", self.refusal("admin", "DELETE", "/ns/own/v1/tokens/write"))
+        self.assertIn("does not belong", self.refusal("admin", "DELETE", "/ns/default/v1/tokens/write-own@own"))
         self.assertEqual({token["namespace"] for token in self.admin("own", "GET", "tokens")["items"]}, {"own"})
         for path in (f"instances/{self.ids['default']['instance']}/links", "workflows/Hook/links"):
             link = self.admin("default", "POST", path, {})

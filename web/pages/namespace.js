@@ -5,17 +5,14 @@ import { capitalize, count } from "../lib/format.js";
 import { confirmAction, toast } from "../components/dialog.js";
 import { button, facts } from "../components/widgets.js";
 
-/** The node counts at most this many things of each kind in a namespace. */
-const COUNTED_MAX = 10000;
-
 /** @param {import("../lib/view.js").View} view @param {string} name */
 async function deleteDialog(view, name) {
   const route = path`namespaces/${name}`;
-  const { content } = await remove(route, { dry_run: "true" });
+  const { content, count_limit: limit } = await remove(route, { dry_run: "true" });
   /** @type {[string, string][]} */
   const kinds = Object.entries(content)
     .filter(([, number]) => number > 0)
-    .map(([kind, number]) => [capitalize(kind), count(number) + (number === COUNTED_MAX ? " or more" : "")]);
+    .map(([kind, number]) => [capitalize(kind), count(number) + (number === limit ? " or more" : "")]);
   confirmAction(view, {
     title: `Delete the namespace ${name}`,
     body: [h("p", {}, "This stops its work, and deletes its logs, its files and all of the following."), facts(kinds)],

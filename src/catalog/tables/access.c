@@ -28,6 +28,11 @@ int catalog_token_delete(struct catalog *catalog, struct slice name)
 	return STATEMENT_RUN(catalog, STATEMENT_TOKEN_DELETE, sql_name(name));
 }
 
+int catalog_tokens_delete_of(struct catalog *catalog, struct slice namespace, struct slice kept)
+{
+	return STATEMENT_RUN(catalog, STATEMENT_TOKENS_DELETE_OF, sql_name(namespace), sql_name(kept));
+}
+
 int catalog_tokens_delete_expired(struct catalog *catalog, msec now)
 {
 	return STATEMENT_RUN(catalog, STATEMENT_TOKENS_EXPIRE, sql_number(now));

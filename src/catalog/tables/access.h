@@ -26,6 +26,8 @@ int catalog_tokens(struct catalog *catalog, void (*each)(void *context, const st
 int catalog_token_insert(struct catalog *catalog, const struct catalog_token *row);
 int catalog_token_delete(struct catalog *catalog, struct slice name);
 int catalog_tokens_delete_expired(struct catalog *catalog, msec now);
+/* Deletes the tokens of a namespace, except the one named `kept`. */
+int catalog_tokens_delete_of(struct catalog *catalog, struct slice namespace, struct slice kept);
 /* Calls `each` in the order of identity and expiry. */
 int catalog_ended_logins(struct catalog *catalog, void (*each)(void *context, struct slice identity, msec expires),
                          void *context);

@@ -23,14 +23,17 @@
 	  " FROM (SELECT coalesce((SELECT unix_user FROM token WHERE name = ?2 AND ?5), '') AS name) AS share") \
 	X(STATEMENT_AUDIT_HAS_EXPIRED, EXPIRED_AUDIT_ROWS("1")) \
 	X(STATEMENT_AUDIT_EXPIRE, "DELETE FROM audit WHERE id IN (" EXPIRED_AUDIT_ROWS("1000") ")") \
+	X(STATEMENT_TOKENS_DELETE_OF, "DELETE FROM token WHERE namespace = ?1 AND name <> ?2") \
 	X(STATEMENT_ENDED_LOGINS, "SELECT identity, expires_ms FROM ended_login ORDER BY identity, expires_ms") \
 	X(STATEMENT_ENDED_LOGINS_COUNT, "SELECT count(*) FROM ended_login WHERE identity = ?1 AND expires_ms <> ?2") \
 	X(STATEMENT_ENDED_LOGIN_PUT, "INSERT OR IGNORE INTO ended_login (identity, expires_ms) VALUES (?1, ?2)") \
 	X(STATEMENT_ENDED_LOGINS_EXPIRE, "DELETE FROM ended_login WHERE expires_ms < ?1") \
 	X(STATEMENT_REVOCATION_READ, "SELECT revoked_ms FROM link_revocation WHERE target = ?1") \
-	X(STATEMENT_REVOCATION_COUNT, "SELECT count(*) FROM link_revocation WHERE target <> ?1") \
-	X(STATEMENT_REVOCATION_PUT, "INSERT INTO link_revocation (target, revoked_ms) VALUES (?1, ?2)" \
-	  " ON CONFLICT (target) DO UPDATE SET revoked_ms = max(revoked_ms + 1, ?2)") \
+	X(STATEMENT_REVOCATION_COUNT, "SELECT count(*) FROM link_revocation" \
+	  " WHERE target <> ?1 AND coalesce(revoker_prefix, '') = ?2") \
+	X(STATEMENT_REVOCATION_PUT, "INSERT INTO link_revocation (target, revoked_ms, revoker_prefix)" \
+	  " VALUES (?1, ?2, nullif(?3, '')) ON CONFLICT (target) DO UPDATE SET revoked_ms = max(revoked_ms + 1, ?2)," \
+	  " revoker_prefix = iif(revoker_prefix = ?3, ?3, NULL)") \
 	X(STATEMENT_REVOCATIONS_DELETE, "DELETE FROM link_revocation WHERE target <> ?1 AND revoked_ms <= ?2") \
 	X(STATEMENT_SIGNAL_SIZES, "SELECT length(CAST(value AS BLOB)) FROM signal" \
 	  " WHERE instance = ?1 AND name = ?2 AND key = ?3") \

@@ -8,14 +8,15 @@ int catalog_revocation_read(struct catalog *catalog, struct slice target, msec *
 	return STATEMENT_NUMBER(catalog, STATEMENT_REVOCATION_READ, (uint64_t *)ret_time, sql_name(target));
 }
 
-int catalog_revocation_put(struct catalog *catalog, struct slice target, msec time)
+int catalog_revocation_put(struct catalog *catalog, struct slice target, struct slice prefix, msec time)
 {
-	return STATEMENT_RUN(catalog, STATEMENT_REVOCATION_PUT, sql_name(target), sql_number(time));
+	return STATEMENT_RUN(catalog, STATEMENT_REVOCATION_PUT, sql_name(target), sql_number(time), sql_name(prefix));
 }
 
-int catalog_revocations_count(struct catalog *catalog, struct slice except, int64_t *ret_count)
+int catalog_revocations_count(struct catalog *catalog, struct slice except, struct slice prefix, int64_t *ret_count)
 {
-	return STATEMENT_NUMBER(catalog, STATEMENT_REVOCATION_COUNT, (uint64_t *)ret_count, sql_name(except));
+	return STATEMENT_NUMBER(catalog, STATEMENT_REVOCATION_COUNT, (uint64_t *)ret_count, sql_name(except),
+	                        sql_name(prefix));
 }
 
 int catalog_revocations_delete(struct catalog *catalog, struct slice except, msec until)

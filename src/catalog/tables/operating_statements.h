@@ -71,6 +71,8 @@
 	X(STATEMENT_PROCESS_PAUSE, "INSERT INTO paused_process (name, paused_ms) VALUES (?1, ?2)") \
 	X(STATEMENT_PROCESS_RESUME, "DELETE FROM paused_process WHERE name = ?1") \
 	X(STATEMENT_QUEUE_LIMIT_COUNT, "SELECT count(*) FROM queue_limit") \
+	X(STATEMENT_QUEUE_LIMIT_COUNT_IN, "SELECT count(*) FROM queue_limit AS q LEFT JOIN namespace AS n" \
+	  " ON n.name = substr(q.name, 1, instr(q.name, '~') - 1) WHERE coalesce(n.name || '~', '') = ?1") \
 	X(STATEMENT_QUEUE_FRONT, "SELECT instance FROM queue_entry WHERE queue = ?1 ORDER BY position LIMIT ?2") \
 	X(STATEMENT_QUEUE_FROM, "SELECT queue FROM queue_entry WHERE queue >= ?1 ORDER BY queue LIMIT 1") \
 	X(STATEMENT_QUEUE_PLACE, "INSERT OR REPLACE INTO queue_entry (instance, queue, position) VALUES (?1, ?2, ?3)") \

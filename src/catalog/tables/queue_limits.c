@@ -19,6 +19,13 @@ int catalog_queue_limit_count(struct catalog *catalog)
 	return result != 0 ? result : (int)count;
 }
 
+int catalog_queue_limit_count_in(struct catalog *catalog, struct slice prefix)
+{
+	uint64_t count = 0;
+	int result = STATEMENT_NUMBER(catalog, STATEMENT_QUEUE_LIMIT_COUNT_IN, &count, sql_name(prefix));
+	return result != 0 ? result : (int)count;
+}
+
 /* Reads the last limit that does not sort after `*name`, and cuts `*name` to what the two have in common. Sets the
  * concurrency if that limit applies. Returns 1, 0 if there is no such limit, or an ERR_. */
 static int try_nearest(struct catalog *catalog, struct slice *name, bool is_prefix, uint32_t *ret_concurrency)

@@ -6,8 +6,9 @@
 
 /* A concurrency of 0 deletes the limit. Returns the number of rows that were changed, or an ERR_. */
 int catalog_queue_limit_set(struct catalog *catalog, struct slice name, bool is_prefix, uint32_t concurrency);
-/* Returns the number of limits, or an ERR_. */
+/* These return the number of limits, or an ERR_. The second counts those of one namespace, and is slower. */
 int catalog_queue_limit_count(struct catalog *catalog);
+int catalog_queue_limit_count_in(struct catalog *catalog, struct slice prefix);
 /* The limit with the queue's name, or else with its longest prefix, or else 1. */
 int catalog_queue_concurrency(struct catalog *catalog, struct slice queue, uint32_t *ret_concurrency);
 

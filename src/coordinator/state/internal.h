@@ -34,6 +34,7 @@ struct session {
 	msec opened_ms;
 	msec ttl;               /* 0: the setting's */
 	char proof[SESSION_PROOF_SIZE + 1]; /* "": it has no secret */
+	char prefix[NAME_PREFIX_SIZE];      /* The session counts for the namespace with this prefix. */
 	struct client_origin origin;
 	uint64_t answered_below;
 	struct kept_answer *answers; /* by sequence; the hash table links them in the order they were given */

@@ -118,6 +118,7 @@ struct lease {
 	bool ending;             /* has ended; keys of it are left, which the next commands delete */
 	uint64_t key_removed;    /* no later entry has removed a key from it. Not stored, so apply must not read it */
 	UT_hash_handle hh;
+	char prefix[];           /* This is the prefix of its namespace. */
 };
 
 /* What makes an instance fail, once nothing of it runs any more; as it stands in its row. */
@@ -383,6 +384,8 @@ msec machine_session_ttl(const struct machine *machine, uint64_t session); /* it
 /* Every session's id, in ascending order. */
 size_t machine_sessions(const struct machine *machine, uint64_t *ret_ids, size_t count);
 size_t machine_session_count(const struct machine *machine);
+/* Whether the namespace with this prefix has at least `count` sessions. */
+bool machine_has_sessions(const struct machine *machine, struct slice prefix, size_t count);
 /* Whether so many answers are kept for a session from this sequence on. They are counted only when it has that many at all. */
 bool machine_has_answers(const struct machine *machine, uint64_t session, uint64_t from, size_t count);
 
@@ -399,5 +402,7 @@ const struct lease *machine_lease(const struct machine *machine, uint64_t id);
 /* Every lease's id, in ascending order. */
 size_t machine_leases(const struct machine *machine, uint64_t *ret_ids, size_t count);
 size_t machine_lease_count(const struct machine *machine);
+/* Whether the namespace with this prefix has at least `count` leases. */
+bool machine_has_leases(const struct machine *machine, struct slice prefix, size_t count);
 
 #endif

@@ -55,11 +55,12 @@ static void session_destroy(struct session *session)
 	mem_free(session);
 }
 
-static struct session *session_create(struct machine *machine, uint64_t id, msec opened)
+static struct session *session_create(struct machine *machine, uint64_t id, msec opened, struct slice prefix)
 {
 	struct session *session = mem_zero(sizeof *session);
 	session->id = id;
 	session->opened_ms = opened;
+	snprintf(session->prefix, sizeof session->prefix, "%.*s", SLICE_ARGS(prefix));
 	session->answered_below = 1;
 	session->lowest_answers = (struct heap){.before = answer_before, .moved = answer_moved};
 	WORD_HASH_ADD(machine->sessions, id, session);
@@ -183,7 +184,7 @@ struct client_origin origin_resolve(const struct machine *machine, uint64_t node
 
 void session_open(struct machine *machine, const Log__Entry *command)
 {
-	struct session *session = session_create(machine, machine->next_session++, machine->now);
+	struct session *session = session_create(machine, machine->next_session++, machine->now, to_slice(command->prefix));
 	session->ttl = command->open_session->ttl_ms;
 	session->origin = origin_resolve(machine, command->open_session->node, command->open_session->allocation);
 	if (command->open_session->proof.len != 0)
@@ -245,6 +246,7 @@ int sessions_flush(struct machine *machine)
 			.node = session->origin.node,
 			.job = session->origin.job,
 			.allocation = session->origin.allocation,
+			.session_prefix = slice_of(session->prefix),
 		};
 		if (session->proof[0] != '\0')
 			row.proof = slice_of(session->proof);
@@ -283,7 +285,7 @@ static bool answer_parse(struct slice row, struct answer *ret_answer)
 static int session_loaded(void *context, const struct catalog_session *row)
 {
 	struct machine *machine = context;
-	struct session *session = session_create(machine, row->id, row->opened_ms);
+	struct session *session = session_create(machine, row->id, row->opened_ms, row->session_prefix);
 	struct json_iterator answers;
 	struct slice key;
 	struct slice text;
@@ -375,6 +377,16 @@ msec machine_session_ttl(const struct machine *machine, uint64_t session_id)
 size_t machine_session_count(const struct machine *machine)
 {
 	return HASH_COUNT(machine->sessions);
+}
+
+bool machine_has_sessions(const struct machine *machine, struct slice prefix, size_t count)
+{
+	size_t found = 0;
+	if (machine_session_count(machine) < count)
+		return false;
+	for (const struct session *session = machine->sessions; session != nullptr; session = session->hh.next)
+		found += slice_is(prefix, session->prefix);
+	return found >= count;
 }
 
 bool machine_has_answers(const struct machine *machine, uint64_t session_id, uint64_t from, size_t count)

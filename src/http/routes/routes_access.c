@@ -140,11 +140,11 @@ const struct route access_routes[] = {
 	 delete_namespace, .request = BODY(DELETE_NAMESPACE),
 	 .response = "{deleting:boolean,old_node?:string,content?:{jobs:integer,instances:integer,definitions:integer,"
 	             "builds:integer,projects:integer,volumes:integer,secrets:integer,tokens:integer,events:integer,"
-	             "keys:integer}}",
+	             "keys:integer},count_limit?:integer}",
 	 .parameters = PARAMETERS(
 		PATH("name", AS_TEXT, "The name of the namespace", .field = "name"),
 		QUERY("with_content", AS_BOOL, "Even if it is in use", .field = "with_content"),
-		QUERY("dry_run", AS_BOOL, "Only count what it has, up to 10,000 of each kind", .field = "dry_run"))},
+		QUERY("dry_run", AS_BOOL, "Only count what it has, up to count_limit of each kind", .field = "dry_run"))},
 	{"GET", "/v1/audit", "listAudit", "List administrative and definition changes, oldest first", list_audit,
 	 .request = BODY(QUERY), .permission = PERMISSION_READ,
 	 .response = LIST_OF("AuditRecord{id:integer,time_ms:integer,token:string,action:string,object:string}"),

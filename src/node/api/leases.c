@@ -1,4 +1,5 @@
 #include "node/api/handlers.h"
+#include "node/api/namespaces.h"
 
 #include "base/memory.h"
 #include "node/api/consistency.h"
@@ -72,7 +73,8 @@ void request_grant_lease(const struct request *request)
 		               strlen(body->owner));
 		return;
 	}
-	if (machine_lease_count(request->node->machine) >= NODE_LEASES_MAX) {
+	if (machine_has_leases(request->node->machine, request_prefix(request, (char[NAME_PREFIX_SIZE]){}),
+	                       NODE_LEASES_MAX)) {
 		request->node->counts.busy++;
 		request_refuse(request, ERR_BUSY,
 		               "too many leases (limit %u); revoke unused leases or wait for them to expire",

@@ -26,6 +26,11 @@ static bool is_of_pipeline(const Clusterd__Wire__Request *message)
 	return (request_type_of(message)->tokens & FOR_PIPELINE) != 0;
 }
 
+static struct slice token_in_namespace(struct arena *arena, struct slice name, const char *namespace)
+{
+	return name_with_prefix(arena, name_with_prefix(arena, name, SLICE("@")), slice_of(namespace));
+}
+
 /* --- on the node of the client --- */
 
 struct prefixing {
@@ -53,8 +58,7 @@ static bool add_prefix(void *context, enum field_kind kind, char **text, uint64_
 	else if (kind == FIELD_PATTERNS)
 		stored = name_patterns_with_prefix(to->arena, to->prefix, given);
 	else if (kind == FIELD_TOKEN && to->prefix.size != 0)
-		stored = name_with_prefix(to->arena, name_with_prefix(to->arena, given, SLICE("@")),
-		                          slice_of(to->namespace));
+		stored = token_in_namespace(to->arena, given, to->namespace);
 	else
 		stored = given.size != 0 ? name_with_prefix(to->arena, to->prefix, given) : to->prefix;
 	if (to->prefix.size != 0)
@@ -324,25 +328,40 @@ bool request_sees_token(const struct request *request, struct slice namespace)
 struct token_search {
 	const struct request *request;
 	const char *name;
-	bool is_foreign;
+	bool exists, is_own;
 };
 
-static void find_foreign_token(void *context, const struct catalog_token *row)
+static void find_token(void *context, const struct catalog_token *row)
 {
 	struct token_search *search = context;
-	search->is_foreign |= slice_is(row->name, search->name) && !request_sees_token(search->request, row->namespace);
+	if (!slice_is(row->name, search->name))
+		return;
+	search->exists = true;
+	search->is_own = request_sees_token(search->request, row->namespace);
 }
 
-bool namespace_admits_token(const struct request *request, const char *name)
+/* A stored name stands for itself in its own namespace. The tokens that release 0.11 has stored there have no suffix. */
+const char *namespace_token_name(const struct request *request, const char *name, struct arena *arena)
 {
-	struct token_search search = {request, name, .is_foreign = false};
-	int code = catalog_tokens(request->node->catalog, find_foreign_token, &search);
+	const char *chosen = request->message->namespace_name;
+	struct token_search search = {.request = request, .name = name};
+	int code = catalog_tokens(request->node->catalog, find_token, &search);
+	if (code == 0 && !search.is_own && namespace_has_prefix(chosen)) {
+		search = (struct token_search){.request = request,
+		                               .name = token_in_namespace(arena, slice_of(name), chosen).data};
+		code = catalog_tokens(request->node->catalog, find_token, &search);
+	}
 	if (code != 0)
 		request_catalog_fails(request);
-	else if (search.is_foreign)
-		request_refuse(request, ERR_NOT_FOUND, "token %s does not belong to the namespace %s", name,
-		               request->message->namespace_name);
-	return code == 0 && !search.is_foreign;
+	else if (strlen(search.name) > TOKEN_NAME_MAX)
+		request_refuse(request, ERR_INVALID, "the token's full name %s has more than %d characters; shorten it",
+		               search.name, TOKEN_NAME_MAX);
+	else if (search.exists && !search.is_own && request->message->body_case == BODY(REVOKE_TOKEN))
+		request_refuse(request, ERR_NOT_FOUND, "token %s does not belong to the namespace %s", search.name,
+		               chosen);
+	else
+		return search.name;
+	return nullptr;
 }
 
 bool namespace_admits_instance(const struct request *request, uint64_t id)

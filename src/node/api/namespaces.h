@@ -16,8 +16,9 @@ bool namespace_admits(const struct request *request);
 /* These two check a workflow and an instance that are not fields of the request, such as those of a link. */
 bool namespace_admits_name(const struct request *request, const char *name);
 bool namespace_admits_instance(const struct request *request, uint64_t id);
-/* The name of a token is unique in the cluster, like an id, so a caller without a namespace can give any. */
-bool namespace_admits_token(const struct request *request, const char *name);
+/* Returns the stored name of the token that the request calls `name`, or NULL if it has refused the request. Outside
+ * `default` that is NAME@NAMESPACE. A caller without a namespace gives stored names. */
+const char *namespace_token_name(const struct request *request, const char *name, struct arena *arena);
 /* Whether the caller sees a token of this namespace. The tokens without one, such as personal ones, are in `default`. */
 bool request_sees_token(const struct request *request, struct slice namespace);
 /* Returns the prefix of the namespace to which the request's row in the audit table belongs. */

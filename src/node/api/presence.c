@@ -132,8 +132,8 @@ static void forget_unknown(struct node *node, msec now)
 	struct session_seen *seen;
 	struct session_seen *next;
 	msec ttl = machine_settings(node->machine)->session_ttl;
-	/* An agent cannot tell which sessions exist. It keeps those of connected clients, unless there are more than can exist. */
-	bool keeps_connected = node->agent && HASH_COUNT(node->api->sessions) <= NODE_SESSIONS_MAX;
+	/* An agent cannot tell which sessions exist. It keeps those of connected clients, until its table is full. */
+	bool keeps_connected = node->agent && HASH_COUNT(node->api->sessions) < 2 * NODE_SESSIONS_MAX;
 	HASH_ITER (hh, node->api->sessions, seen, next) {
 		if (keeps_connected && seen->connection != 0)
 			continue;

@@ -555,7 +555,7 @@ static bool may_change(const struct request *request, const char *name)
 	return false;
 }
 
-void request_create_token(const struct request *request)
+static void create_token(const struct request *request, const char *name)
 {
 	const Clusterd__Wire__CreateToken *body = request->message->create_token;
 	Log__Entry command = ENTRY_TOKEN();
@@ -569,8 +569,6 @@ void request_create_token(const struct request *request)
 	                                        strcmp(request->message->namespace_name, NAMESPACE_DEFAULT) == 0
 	                                ? ""
 	                                : request->message->namespace_name;
-	if (!may_change(request, body->name))
-		return;
 	if (token_scope_parse(slice_of(body->role), slice_of(body->workflows), slice_of(body->keys), &role, &scope,
 	                      &error) != 0 ||
 	    token_user_parse(role, slice_of(body->user), &scope, &error) != 0 ||
@@ -584,9 +582,9 @@ void request_create_token(const struct request *request)
 		               TOKEN_IDENTITY_SIZE, TOKEN_KEY_SIZE);
 	} else if (!name_patterns_name_events(slice_of(body->workflows)) ||
 	           request_supported(request, FEATURE_EVENT_LOG, "a pattern with . / or -")) {
-		envelope_seal(node->secret, PURPOSE, slice_of(body->name), (uint64_t)node_time(node),
-		              to_slice(body->key), &envelope);
-		command.token->name = bytes_of(body->name);
+		envelope_seal(node->secret, PURPOSE, slice_of(name), (uint64_t)node_time(node), to_slice(body->key),
+		              &envelope);
+		command.token->name = bytes_of(name);
 		command.token->role = bytes_of(token_role_name(role));
 		command.token->workflows = bytes_of(scope.workflows);
 		command.token->keys = bytes_of(scope.keys);
@@ -599,6 +597,25 @@ void request_create_token(const struct request *request)
 		request_propose(request, &command);
 	}
 	buffer_finish(&envelope);
+}
+
+static void revoke_token(const struct request *request, const char *name)
+{
+	request_propose(request, &ENTRY_TOKEN(.name = bytes_of(name)));
+}
+
+static void change_token(const struct request *request, const char *name,
+                         void (*change)(const struct request *, const char *stored_name))
+{
+	struct arena arena = {};
+	if (may_change(request, name) && (name = namespace_token_name(request, name, &arena)) != nullptr)
+		change(request, name);
+	arena_finish(&arena);
+}
+
+void request_create_token(const struct request *request)
+{
+	change_token(request, request->message->create_token->name, create_token);
 }
 
 bool token_seal_part(const struct request *request, const Clusterd__Wire__Part *part, struct buffer *out)
@@ -624,9 +641,7 @@ bool token_seal_part(const struct request *request, const Clusterd__Wire__Part *
 
 void request_revoke_token(const struct request *request)
 {
-	const char *name = request->message->revoke_token->name;
-	if (may_change(request, name) && namespace_admits_token(request, name))
-		request_propose(request, &ENTRY_TOKEN(.name = bytes_of(name)));
+	change_token(request, request->message->revoke_token->name, revoke_token);
 }
 
 struct listing {

@@ -11,8 +11,8 @@
 #define USER_SECRET_NAME_RULE "1 to 128 letters, digits, '_', '-' and '.', and does not start with '-' or '.'"
 #define USER_SECRET_SIZE_MIN 4 /* bytes; masking a shorter value would ruin ordinary output */
 #define USER_SECRET_SIZE_MAX 32768
-#define USER_SECRETS_MAX 1000 /* in a cluster */
-#define SECRET_USES_MAX 32    /* in one process or job */
+#define USER_SECRETS_MAX 1000 /* The most secrets that one namespace can have. */
+#define SECRET_USES_MAX 32    /* The most secrets that one process or job can use. */
 
 struct secret_use {
 	struct slice variable;

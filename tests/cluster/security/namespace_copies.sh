@@ -248,7 +248,7 @@ for name in staging app; do
 done
 as app file put data.txt >/dev/null
 has "an upload gives it" "$(as staging workflow start Written --wait)" hidden-team
-ctl token revoke app 2>/dev/null
+of staging token revoke app >/dev/null
 has "a confined admin cannot trust work" "$(echo 'job t { exec = ["true"] trusted = true }' >t.flow; as staging job run t.flow)" "permission denied"
 
 ctl workflow cancel --all --state running --yes >/dev/null 2>&1
@@ -263,7 +263,7 @@ for state in completed failed cancelled; do as staging workflow delete --all --s
 as staging volume delete db data >/dev/null
 as staging secret delete password >/dev/null
 as staging kv delete setting >/dev/null
-ctl token revoke staging 2>/dev/null
+ctl token revoke staging@staging 2>/dev/null
 same "an empty one is deleted" "$(ctl namespace delete staging 2>&1)" ""
 has "its workflows are gone" "$(of staging workflow start Hold)" "there is no workflow"
 same "the rows and tasks of another are unchanged" "$(everything team)" "$before"

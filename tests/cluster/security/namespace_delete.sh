@@ -54,6 +54,7 @@ use() {
 	must "$1" workflow emit "paid-$2" --key "$2"
 	must "$1" kv put leased "$2" --lease "$(ctl --namespace "$1" lease grant --ttl 1h 2>/dev/null)"
 	must "$1" file put shop/note.txt
+	must "$1" link revoke --instance "$(value "$1" "SELECT max(id) FROM pi_instance")"
 	must default quota set "namespace:$1" --cpu 4
 	ctl --namespace "$1" token create "ci-$2" --role write >"$1.token" 2>/dev/null || fail "the token is refused"
 	[ $# = 2 ] || { echo "$2" >app/note.txt && (cd app && must "$1" deploy --name api --count 0..1 --exclude out \
@@ -152,9 +153,17 @@ for name in pr-2 default; do ctl --namespace $name token create "admin-$name" --
 for pair in pr-2:pr pr-2:default default:pr-2 default:default; do
 	has "a confined admin is refused $pair" "$(ci "${pair%:*}" "${pair#*:}")" "permission denied"
 done
-ci pr-2 pr-2 >out || fail "a confined admin cannot delete its namespace: $(cat out)"
-has "it is told that the deletion goes on" "$(cat out)" "continues in the background"
-until_true "the cluster finishes that too" is default "SELECT count(*) FROM namespace WHERE name = 'pr-2'" 0
+rm go
+must pr-2 job run slow.flow
+until_true "its namespace has a slow task" eval 'of pr-2 job logs slow | grep -q up'
+ci pr-2 pr-2 >deleted &
+deleting=$!
+until_true "a confined admin begins to delete its namespace" eval 'http DELETE "pr-2?dry_run=true" | grep -q deleting.:true'
+same "only its token stays" "$(of pr-2 token list | awk 'NR > 1 { print $1 }')" admin-pr-2@pr-2
+touch go
+wait $deleting || fail "a confined admin cannot delete its namespace: $(cat deleted)"
+same "the name is free when it returns" "$(value default "SELECT count(*) FROM namespace WHERE name = 'pr-2'")" 0
+has "and its token is gone" "$(ci pr-2 pr-2)" "authentication failed"
 same "the quotas stay" "$(value default "SELECT owner FROM quota ORDER BY 1")" "namespace:pr namespace:pr-2"
 stop_node
 start_node

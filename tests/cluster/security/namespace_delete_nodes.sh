@@ -55,7 +55,7 @@ for name in a b c edge a b c; do
 	of $name --namespace own kv put a b >/dev/null 2>&1
 	"$CLUSTERCTL" --address "$(head -n 1 $name/endpoint)" --token-file own.token namespace delete own --yes 2>out ||
 		fail "a token that deletes its namespace through $name gets no response: $(cat out)"
-	until_true "the deletion through $name goes on" is_gone
+	is_gone || fail "the deletion through $name returns before the name is free"
 done
 write first && must job run pr.flow
 check_runs first

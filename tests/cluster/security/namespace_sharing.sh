@@ -91,12 +91,17 @@ of default quota set namespace:third --cpu 1 || fail "the quota of a future name
 ctl --namespace staging token create deployer --role view >staging.token
 same "a team lists only its own quota" "$("$CLUSTERCTL" --address "$(head -n 1 "$data/endpoint")" --token-file staging.token \
 	quota list -o jsonl 2>&1 | cut -d, -f1-3)" '{"owner":"namespace:staging","cpu":1,"reserved_cpu":1'
-has "a name that another team's token has" "$(of third token create deployer --role view 2>&1)" "exists in the namespace staging"
+for name in third default; do of $name token create deployer --role view >out || fail "$name cannot use staging's token name"; done
+has "a namespace has a name once" "$(of third token create deployer --role view)" "token deployer@third already exists"
+has "its links end with it" "$(of third token revoke deployer --links)" "revoked the links of token deployer@third"
+has "it revokes no token of another" "$(of third token revoke deployer)" "there is no token deployer@third"
+same "those stay" "$(ctl token list | awk '/^deployer/ { print $1 }' | xargs)" "deployer deployer@staging"
 has "default has no quota" "$(of default quota set namespace:default --cpu 1)" "cannot have a quota"
 has "a person has no highest priority" "$(of default quota set ann --max-priority 60)" "only a namespace"
 ctl --namespace other token create other --role read >other.token
-same "a confined token sees the quota of no other namespace" \
-	"$("$CLUSTERCTL" --address "$(head -n 1 "$data/endpoint")" --token-file other.token sql "SELECT owner FROM quota" | tail -n +2)" '*'
+of default quota set ann --cpu 1 || fail "the quota of a person is refused"
+quotas() { "$CLUSTERCTL" --address "$(head -n 1 "$data/endpoint")" --token-file "$1.token" sql "SELECT owner FROM quota" 2>&1 | xargs; }
+same "SQL shows a confined token only its own quota" "$(quotas staging), $(quotas other)" "owner namespace:staging, owner"
 of default quota delete namespace:staging
 until_true "without it, the job preempts its own namespace" is staging "SELECT running FROM job WHERE name = 'tests'" 3
 database="SELECT count(*) FROM allocation WHERE id = 1 AND state = 'running' AND NOT stopping"

@@ -109,7 +109,7 @@ static int print_session(void *context, const struct catalog_session *session)
 
 static void puts_session(struct fixture *fixture, uint64_t id, msec opened, uint64_t below, struct slice answers)
 {
-	struct catalog_session session = {id, opened, below, answers, 0, {NULL, 0}, 0, 0, 0};
+	struct catalog_session session = {id, opened, below, answers, 0, {NULL, 0}, 0, 0, 0, {NULL, 0}};
 	must(fixture, catalog_session_put(fixture->catalog, &session));
 }
 
@@ -118,7 +118,7 @@ static void sessions_are_put_and_deleted(void **state)
 	struct fixture *fixture = *state;
 	struct buffer seen = BUFFER_EMPTY;
 	begin(fixture);
-	struct catalog_session kept = {3, 12, 6, SLICE("c"), 7000, SLICE("p"), 0, 0, 0};
+	struct catalog_session kept = {3, 12, 6, SLICE("c"), 7000, SLICE("p"), 0, 0, 0, {NULL, 0}};
 	puts_session(fixture, 2, 10, 1, SLICE("a"));
 	puts_session(fixture, 1, 11, 2, (struct slice){NULL, 0});
 	puts_session(fixture, 2, 10, 5, SLICE("b"));

@@ -352,7 +352,7 @@ static void every_table_and_column_changes_the_hash(void **state)
 		"INSERT INTO stream_chunk VALUES (1, 1, 1, 1, 1, 1, '[1]')",
 		"INSERT INTO stream_writer VALUES (1, 1, 1, 1, 1)",
 		"INSERT INTO ended_login VALUES (x'01', 1)",
-		"INSERT INTO link_revocation VALUES ('t', 1)",
+		"INSERT INTO link_revocation VALUES ('t', 1, 'a~')",
 		"INSERT INTO file_owner VALUES ('h', 'n', 1)",
 		"INSERT INTO file_upload VALUES ('h', 'o', 1)",
 		"INSERT INTO stored_file VALUES ('h', 1, 'unused', 1)",

@@ -3,8 +3,10 @@
 
 #include "base/json_writer.h"
 #include "base/duration.h"
+#include "base/memory.h"
 #include "parse_time.h"
 #include "wire/crypto/credential.h"
+#include "wire/file_rights.h"
 #include "queries/cluster.h"
 
 #include <errno.h>
@@ -125,9 +127,35 @@ int run_token_list(struct context *context, const struct arguments *arguments)
 	return EXIT_DONE;
 }
 
-/* This follows the revocation of the token, so that the token cannot create another link in between. */
+/* The issuer of a link is a token's full name, which is NAME@NAMESPACE unless the list has `name` itself. */
+static int find_full_name(struct context *context, char **name)
+{
+	struct slice tokens;
+	if (context->namespace == nullptr || !namespace_has_prefix(context->namespace))
+		return EXIT_DONE;
+	int code = ask_checked(context, REQUEST(list_tokens, ListTokens, NO_FIELDS), &tokens);
+	if (code != 0)
+		return code;
+	JSON_EACH (token, tokens) {
+		if (json_is(json_get(token, "name"), *name))
+			return EXIT_DONE;
+	}
+	char *full = mem_format("%s@%s", *name, context->namespace);
+	*name = unconst(arena_string(&context->arena, slice_of(full)));
+	mem_free(full);
+	return EXIT_DONE;
+}
+
+/* This follows the revocation of the token, so that the token cannot create another link in between. Only a client
+ * outside the namespaces can revoke by issuer. */
 static int revoke_links_of(struct context *context, char *name)
 {
+	client_close(context->client);
+	context->client = nullptr;
+	context->namespace = "";
+	int code = need_client(context);
+	if (code != 0)
+		return FAIL_WITH(code, "token %s is revoked, but its links may still work", name);
 	if (try_ask(context, REQUEST(revoke_links, RevokeLinks, .issuer = name), NULL) != 0) {
 		error_prefix(&context->error, "token %s is revoked, but its links may still work", name);
 		return report(context);
@@ -144,19 +172,19 @@ int run_token_revoke(struct context *context, const struct arguments *arguments)
 	struct slice json;
 	if (!check_text(arguments->values[0], "the name"))
 		return EXIT_USAGE;
-	body.name = unconst(arguments->values[0]);
-	int code = ask_checked(context, REQUEST_WITH(revoke_token, &body), &json);
-	if (code != 0)
+	char *issuer = body.name = unconst(arguments->values[0]);
+	int code = find_full_name(context, &issuer);
+	if (code != 0 || (code = ask_checked(context, REQUEST_WITH(revoke_token, &body), &json)) != 0)
 		return code;
 	unconfirmed_nodes(json, "until they reach the leader, the token may still read their local data");
 	if (context->form != OUTPUT_TABLE)
 		output_json(json, stdout);
 	if (flag_given(arguments, "--links"))
-		return revoke_links_of(context, body.name);
+		return revoke_links_of(context, issuer);
 	return FAIL_WITH(
 		EXIT_DONE,
 		"any links that token %s has created still work; to end them, run `clusterctl link revoke --issuer %s`",
-		body.name, body.name);
+		issuer, issuer);
 }
 
 int run_audit(struct context *context, const struct arguments *arguments)

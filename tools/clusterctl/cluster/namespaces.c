@@ -7,8 +7,6 @@
 
 #include <unistd.h>
 
-constexpr int COUNTED_MAX = 10000; /* The node counts at most this many things of each kind in a namespace. */
-
 int run_namespace_list(struct context *context, const struct arguments *arguments)
 {
 	(void)arguments;
@@ -30,7 +28,8 @@ static void print_content(const char *name, struct slice description, FILE *out)
 	while (json_next(&members, &kind, &count)) {
 		if (json_number(count) != 0)
 			fprintf(out, "  %.*s: %.*s%s\n", SLICE_ARGS(kind), SLICE_ARGS(count),
-			        json_number(count) == COUNTED_MAX ? " or more" : "");
+			        json_number(count) == json_number(json_get(description, "count_limit")) ? " or more"
+			                                                                                : "");
 	}
 }
 
@@ -57,8 +56,7 @@ static int await_deletion(struct context *context, const char *name)
 		}
 		code = wait_more(&waiting, "the deletion continues in the background");
 	}
-	if (code == ERR_DENIED) /* The first step of a deletion revokes the namespace's tokens. */
-		fputs("The deletion has revoked this token, and continues in the background.\n", stderr);
+	/* A token of the namespace itself is revoked by the command that frees the name. */
 	return code == ERR_NOT_FOUND || code == ERR_DENIED ? EXIT_DONE : code < 0 ? report(context) : code;
 }
 

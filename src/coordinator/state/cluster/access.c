@@ -13,13 +13,9 @@
 #include "coordinator/state/keys/audited_keys.h"
 #include "records/name_patterns.h"
 
-#include <stdio.h>
-
 #define CLUSTER_ISSUER "cluster"    /* the name of DIR/token, which has no row */
 #define ENDED_LOGINS_MAX 250        /* for each token, so that the whole list fits in one message */
 #define ENDED_LOGIN_KEPT_MS 3600000 /* after its expiry, for nodes whose clocks are behind */
-
-constexpr unsigned FEATURE_TOKEN_OWNER = 13; /* The refusal of a name that another namespace has names that one. */
 
 struct token_search {
 	const Log__Entry *command;
@@ -27,14 +23,8 @@ struct token_search {
 	size_t count;
 	size_t valid_count;
 	bool has_name;
-	bool is_taken;                           /* a token that has not expired has the name or the identity */
-	char other_namespace[NAMESPACE_MAX + 1]; /* This is empty unless a token of another namespace has the name. */
+	bool is_taken; /* A token that has not expired has the name or the identity. */
 };
-
-static struct slice namespace_of_token(struct slice stored)
-{
-	return stored.size != 0 ? stored : SLICE(NAMESPACE_DEFAULT);
-}
 
 static void look_at_token(void *context, const struct catalog_token *row)
 {
@@ -44,10 +34,6 @@ static void look_at_token(void *context, const struct catalog_token *row)
 	search->count++;
 	search->valid_count += valid;
 	search->has_name |= same_name;
-	struct slice owner = namespace_of_token(row->namespace);
-	if (valid && same_name &&
-	    !slice_equal(owner, namespace_of_token(to_slice(search->command->token->namespace_name))))
-		snprintf(search->other_namespace, sizeof search->other_namespace, "%.*s", SLICE_ARGS(owner));
 	search->is_taken |= valid &&
 	                    (same_name || slice_equal(row->identity, to_slice(search->command->token->identity)));
 }
@@ -67,14 +53,6 @@ static int create_token(struct machine *machine, const struct token_search *sear
 		.unix_user = to_slice(command->token->user),
 		.namespace = to_slice(command->token->namespace_name),
 	};
-	if (search->other_namespace[0] != '\0' && machine->version >= FEATURE_TOKEN_OWNER) {
-		*ret_answer = answer_error(
-			ERR_EXISTS,
-			"token %.*s already exists in the namespace %s, and all namespaces share the "
-			"names of tokens; choose another name",
-			SLICE_ARGS(row.name), search->other_namespace);
-		return 0;
-	}
 	if (search->is_taken) {
 		*ret_answer = answer_error(ERR_EXISTS, "token %.*s already exists; revoke it, or choose another name",
 		                           SLICE_ARGS(row.name));
@@ -148,14 +126,15 @@ static int warn_of_unknown_issuer(struct machine *machine, struct slice issuer, 
 static int apply_revoke_links(struct machine *machine, const Log__Entry *command, struct answer *ret_answer)
 {
 	struct slice target = to_slice(command->revoke_links->target);
+	struct slice prefix = machine->version >= FEATURE_TEAM_LIMITS ? to_slice(command->prefix) : SLICE("");
 	int64_t others = 0;
 	/* A row is not needed once its links have expired, or once all links are revoked. */
 	msec unneeded = slice_is(target, ALL_LINKS) ? machine->now : machine->now - LINK_REVOCATION_KEPT_MS;
 	int code = catalog_revocations_delete(machine->catalog, target, unneeded);
-	if (code != 0 || (code = catalog_revocations_count(machine->catalog, target, &others)) != 0)
+	if (code != 0 || (code = catalog_revocations_count(machine->catalog, target, prefix, &others)) != 0)
 		return code;
 	if (others < LINK_REVOCATIONS_MAX || slice_is(target, ALL_LINKS)) {
-		code = catalog_revocation_put(machine->catalog, target, machine->now);
+		code = catalog_revocation_put(machine->catalog, target, prefix, machine->now);
 		bool of_issuer = take_prefix(&target, SLICE("issuer "));
 		return code == 0 && of_issuer ? warn_of_unknown_issuer(machine, target, ret_answer) : code;
 	}

@@ -4,10 +4,10 @@
 
 #include "coordinator/state/machine.h"
 
-#define ALL_LINKS "all"          /* as the target of a revocation */
-#define JOB_ISSUER_PREFIX "job:" /* of the issuer of a task's links; no name of a token has a colon */
-#define JOB_ISSUER_NAME_MAX 60   /* bytes of the job's name that follow it */
-#define LINK_REVOCATIONS_MAX 10000
+#define ALL_LINKS "all"            /* as the target of a revocation */
+#define JOB_ISSUER_PREFIX "job:"   /* of the issuer of a task's links; no name of a token has a colon */
+#define JOB_ISSUER_NAME_MAX 60     /* bytes of the job's name that follow it */
+#define LINK_REVOCATIONS_MAX 10000 /* The most revocations that one namespace can have. */
 #define LINK_REVOCATION_KEPT_MS (3651LL * 24 * 3600 * 1000) /* longer than any link is valid */
 
 /* Applies a command about a token, links or an uploaded file. */

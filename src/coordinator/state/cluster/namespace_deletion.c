@@ -6,10 +6,12 @@
  * a project or a held event can still start some.
  *
  * The namespace is then empty, and each node removes its files (node/jobs/namespace_deletions.c). The last command frees the
- * name. */
+ * name. If one of the namespace's own tokens has asked for the deletion, only that command revokes it. Its client can thus
+ * follow the deletion, and knows that the name is free when the token is refused. */
 #include "coordinator/state/cluster/namespace_deletion.h"
 
 #include "base/memory.h"
+#include "catalog/tables/access.h"
 #include "catalog/tables/namespaces.h"
 #include "catalog/tables/unit_positions.h"
 #include "coordinator/state/cluster/secrets.h"
@@ -68,11 +70,11 @@ static int save(struct machine *machine, const struct namespace_deletion *row)
 	return code != 0 ? code : catalog_deletions_summarize(machine->catalog, &machine->deletions);
 }
 
-int deletion_begin(struct machine *machine, struct slice name)
+int deletion_begin(struct machine *machine, struct slice name, struct slice author)
 {
 	struct namespace_deletion row;
 	int code = catalog_deletion_read(machine->catalog, name, &row);
-	if (code < 0 || (code = catalog_namespace_clear(machine->catalog, name, "token")) != 0)
+	if (code < 0 || (code = catalog_tokens_delete_of(machine->catalog, name, author)) != 0)
 		return code;
 	snprintf(row.name, sizeof row.name, "%.*s", SLICE_ARGS(name));
 	row.state = DELETION_EMPTYING;
@@ -265,6 +267,8 @@ static int finish(const struct step *step, struct namespace_deletion *row)
 {
 	struct catalog *catalog = step->machine->catalog;
 	int code = catalog_namespace_clear(catalog, step->name, "problem_record");
+	if (code == 0)
+		code = catalog_tokens_delete_of(catalog, step->name, SLICE(""));
 	if (code == 0)
 		code = catalog_namespace_delete(catalog, step->name);
 	row->state = DELETION_FINISHED;

@@ -15,7 +15,8 @@ int machine_deletion_awaits_tasks(const struct machine *machine, struct slice na
 int machine_forget_units(struct machine *machine, const struct namespace_deletion *deletion, struct error *error);
 
 /* The rest is for the state machine. */
-int deletion_begin(struct machine *machine, struct slice name);
+/* `author` is the name of the token that has asked for the deletion. */
+int deletion_begin(struct machine *machine, struct slice name, struct slice author);
 int deletion_continue(struct machine *machine, const Log__DeleteNamespace *command, struct error *error);
 
 #endif

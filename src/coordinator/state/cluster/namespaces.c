@@ -98,6 +98,7 @@ int apply_delete_namespace(struct machine *machine, const Log__Entry *command, s
 		return code < 0 ? code : 0;
 	if ((code = check_deletion(machine, body, ret_answer)) != 1)
 		return code;
-	return machine->version >= FEATURE_FULL_DELETE ? deletion_begin(machine, name)
+	struct slice author = command->audit != nullptr ? to_slice(command->audit->token) : SLICE("");
+	return machine->version >= FEATURE_FULL_DELETE ? deletion_begin(machine, name, author)
 	                                               : catalog_namespace_delete(machine->catalog, name);
 }

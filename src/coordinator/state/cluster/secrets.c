@@ -6,8 +6,6 @@
 #include "catalog/tables/secrets.h"
 #include "coordinator/state/internal.h"
 
-constexpr unsigned FEATURE_TEAM_SECRETS = 13; /* The limit of secrets counts for each namespace. */
-
 struct stored_secret {
 	struct text *name;
 	struct text *envelope;
@@ -65,14 +63,14 @@ size_t machine_secret_count(const struct machine *machine, struct slice name)
 	size_t count = 0;
 	for (const struct stored_secret *secret = machine->secrets; secret != NULL; secret = secret->hh.next)
 		count += !is_ingress_secret(text_slice(secret->name)) &&
-		         (machine->version < FEATURE_TEAM_SECRETS ||
+		         (machine->version < FEATURE_TEAM_LIMITS ||
 		          slice_equal(name_prefix(text_slice(secret->name)), name_prefix(name)));
 	return count;
 }
 
 const char *machine_secret_limit_owner(const struct machine *machine)
 {
-	return machine->version >= FEATURE_TEAM_SECRETS ? "namespace" : "cluster";
+	return machine->version >= FEATURE_TEAM_LIMITS ? "namespace" : "cluster";
 }
 
 static void load_row(void *context, const struct catalog_secret *row)

@@ -9,7 +9,7 @@
 
 #include <assert.h>
 
-#define QUEUE_LIMITS_MAX 10000
+#define QUEUE_LIMITS_MAX 10000 /* The most limits that one namespace can set. */
 
 /* The instances that have a turn. */
 struct front {
@@ -127,6 +127,8 @@ int apply_queue_limit(struct machine *machine, const Log__Entry *command, struct
 	}
 	int changed = catalog_queue_limit_set(machine->catalog, name, is_prefix, command->queue_limit->concurrency);
 	int count = changed > 0 ? catalog_queue_limit_count(machine->catalog) : changed;
+	if (count > QUEUE_LIMITS_MAX && machine->version >= FEATURE_TEAM_LIMITS)
+		count = catalog_queue_limit_count_in(machine->catalog, to_slice(command->prefix));
 	if (count < 0)
 		return count;
 	if (changed == 0) {

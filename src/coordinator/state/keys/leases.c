@@ -1,8 +1,10 @@
 #include "coordinator/state/keys/internal.h"
 
 #include "base/memory.h"
+#include "catalog/tables/namespaces.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 /* Leases: keys bound to one are deleted when it ends. When that is, the leader decides, by command: the state machine knows no
@@ -17,9 +19,10 @@ static struct lease *lease_find(const struct machine *machine, uint64_t id)
 	return lease;
 }
 
-static void lease_add(struct machine *machine, uint64_t id, msec ttl, bool ending)
+static void lease_add(struct machine *machine, uint64_t id, msec ttl, bool ending, struct slice prefix)
 {
-	struct lease *lease = mem_zero(sizeof *lease);
+	struct lease *lease = mem_zero(sizeof *lease + prefix.size + 1);
+	snprintf(lease->prefix, prefix.size + 1, "%.*s", SLICE_ARGS(prefix));
 	lease->id = id;
 	lease->ttl = ttl;
 	lease->ending = ending;
@@ -28,8 +31,13 @@ static void lease_add(struct machine *machine, uint64_t id, msec ttl, bool endin
 
 static int lease_loaded(void *context, const struct catalog_lease *row)
 {
-	lease_add(context, row->id, row->ttl_ms, slice_is(row->state, "ending"));
-	lease_find(context, row->id)->key_removed = machine_applied_index(context);
+	struct machine *machine = context;
+	int is_default = catalog_text_is_in(machine->catalog, SLICE(""), row->owner);
+	if (is_default < 0)
+		return is_default;
+	lease_add(machine, row->id, row->ttl_ms, slice_is(row->state, "ending"),
+	          is_default ? SLICE("") : name_prefix(row->owner));
+	lease_find(machine, row->id)->key_removed = machine_applied_index(machine);
 	return 0;
 }
 
@@ -80,7 +88,7 @@ int apply_grant_lease(struct machine *machine, const Log__Entry *command, struct
 		.job = origin.job,
 		.allocation = origin.allocation,
 	};
-	lease_add(machine, row.id, row.ttl_ms, false);
+	lease_add(machine, row.id, row.ttl_ms, false, to_slice(command->prefix));
 	effect_add(machine, EFFECT_LEASE_GRANTED, 0)->lease = row.id;
 	ret_answer->number = row.id;
 	return catalog_lease_put(machine->catalog, &row);
@@ -159,6 +167,16 @@ const struct lease *machine_lease(const struct machine *machine, uint64_t id)
 size_t machine_lease_count(const struct machine *machine)
 {
 	return HASH_COUNT(machine->leases);
+}
+
+bool machine_has_leases(const struct machine *machine, struct slice prefix, size_t count)
+{
+	size_t found = 0;
+	if (machine_lease_count(machine) < count)
+		return false;
+	for (const struct lease *lease = machine->leases; lease != nullptr; lease = lease->hh.next)
+		found += slice_is(prefix, lease->prefix);
+	return found >= count;
 }
 
 static int compare_ids(const void *left, const void *right)

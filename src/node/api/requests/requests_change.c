@@ -450,17 +450,6 @@ void request_set_setting(const struct request *request)
 		request_propose(request, &command);
 }
 
-static bool admit_session(const struct request *request)
-{
-	if (machine_session_count(request->node->machine) < NODE_SESSIONS_MAX)
-		return true;
-	request->node->counts.busy++;
-	request_refuse(request, ERR_BUSY,
-	               "too many sessions (limit %u); close unused sessions or wait for them to expire",
-	               NODE_SESSIONS_MAX);
-	return false;
-}
-
 /* What its client has by now is let go with this request. Until the oldest one is answered nothing more is: that always gets through. */
 static bool has_too_many_answers(const struct node *node, const Clusterd__Wire__Request *message)
 {
@@ -545,7 +534,7 @@ static bool admit(const struct request *request)
 		return false;
 	}
 	if (message->body_case == CLUSTERD__WIRE__REQUEST__BODY_OPEN_SESSION)
-		return admit_session(request);
+		return true;
 	if (message->session == 0 || message->sequence == 0) {
 		request_refuse(request, ERR_INVALID,
 		               "a write request needs a session and a sequence number");

@@ -26,6 +26,7 @@ static void describe(const struct request *request, struct slice name)
 	if (found == 1 && code >= 0)
 		code = catalog_namespace_count(node->catalog, name, &json);
 	json_end_object(&json);
+	json_write_int(&json, "count_limit", NAMESPACE_COUNTED_MAX);
 	json_end_object(&json);
 	if (code < 0)
 		request_catalog_fails(request);

@@ -1,6 +1,8 @@
 #include "node/api/consistency.h"
 #include "node/api/handlers.h"
+#include "node/api/namespaces.h"
 
+#include "node/cluster/cluster.h"
 #include "wire/crypto/login_token.h"
 #include "wire/crypto/secret.h"
 
@@ -65,7 +67,17 @@ void request_open_session(const struct request *request)
 	uint64_t ttl = request->message->open_session->ttl_ms;
 	struct slice secret = shown_secret(request);
 	Log__Entry command = LOG_ENTRY(BODY_OPEN_SESSION(), .sequence = node->api->next_nonce);
-	char proof[SECRET_TOKEN_SIZE];
+	char proof[SECRET_TOKEN_SIZE], prefix[NAME_PREFIX_SIZE];
+	/* Any other token could choose a new namespace for each session, so its sessions count for `default`. */
+	if (request_is_confined(request) && versions_current(node) >= FEATURE_TEAM_LIMITS)
+		command.prefix = to_bytes(request_prefix(request, prefix));
+	if (machine_has_sessions(node->machine, to_slice(command.prefix), NODE_SESSIONS_MAX)) {
+		node->counts.busy++;
+		request_refuse(request, ERR_BUSY,
+		               "too many sessions (limit %u); close unused sessions or wait for them to expire",
+		               NODE_SESSIONS_MAX);
+		return;
+	}
 	if (ttl != 0 && (ttl < SESSION_TTL_MIN || ttl > SESSION_TTL_MAX)) {
 		request_refuse(request, ERR_LIMIT, "session TTL must be between %d ms and %d ms, not %" PRIu64,
 		               SESSION_TTL_MIN, SESSION_TTL_MAX, ttl);
