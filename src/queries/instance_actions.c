@@ -69,6 +69,8 @@ int action_narrow(const struct instance_action *action, struct instance_filter *
 {
 	if (action->request == BODY(RETRY) && filter->waiting != NULL)
 		return 0; /* A blocked instance is still running. */
+	if (action->request == BODY(CANCEL) && filter->state != NULL && strcmp(filter->state, "failed") == 0)
+		return 0; /* Failed instances could still be retried, so the filter has to name them. */
 	if (filter->state != NULL && !takes_state(action, filter->state))
 		return error_set(error, ERR_INVALID, "a %s workflow cannot be %s", filter->state, action->past);
 	if (filter->state == NULL)

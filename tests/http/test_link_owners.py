@@ -165,7 +165,7 @@ class OneCluster(CodeTest):
             op("fail", error="down", settled=0),
         )
         self.assertEqual(self.end(path)[0], "failed")
-        for members in ({}, {"from": 2, "force": True}):
+        for members in ({"force": True}, {"from": 2, "force": True}):
             self.assertNotIn("a link", self.node.post(f"{path}/fork", members)["warning"])
         expected = f"link from operation 2 (link), which leads to workflow {origin} "
         self.assertIn(expected, self.node.post(f"{path}/fork", {"from": 3, "force": True})["warning"])

@@ -360,6 +360,17 @@ def test_rows_are_encrypted_and_the_relay_stores_large_values_without_the_key(sy
     assert len(rows) == 4 and not any("secret" in row for row in rows)
 
 
+def test_the_relay_refuses_a_large_value_with_a_link(system):
+    system.client.register("workflow Hook(request: Json) -> Json { request }")
+    link, outbox = system.client.start_link("Hook"), Outbox(system.connection)
+    for size in 2_000_000, 1:
+        outbox.start("Hook", {"request": [link, "x" * size]})
+    system.start("relay")
+    assert settled(system) == ["refused", "delivered"]
+    assert "pass the link in a separate, small value" in system.column("SELECT error FROM clusterd_outbox ORDER BY id")[0]
+    assert system.client.count(workflow="Hook") == 1
+
+
 def test_a_row_carries_the_types_of_its_values(system):
     outbox, day = Outbox(system.connection), datetime.date(2030, 1, 1)
     system.start_worker()

@@ -275,6 +275,7 @@ describe("with a node", { timeout: 120000 * SLOWNESS }, () => {
       await assert.rejects(client.bulk("delete", wrong), TypeError);
     const progress = [];
     const { done, forks } = await client.bulk("fork", filter, {
+      force: true,
       progress: (result) => progress.push(result.done.length),
     });
     assert.deepEqual([done, progress.at(-1)], [ids.slice(0, 2), 2]);

@@ -152,7 +152,7 @@ export const programs = {
     await until(async () => (await collect(client.list({ workflow: "Fragile", error: "on fire" }))).length === 3);
     const resumed = await client.fork(old[0], { fromRef: 2, force: true });
     let pages = 0;
-    const { forks } = await client.bulk("fork", { labels, error: "on fire" }, { progress: () => pages++ });
+    const { forks } = await client.bulk("fork", { labels, error: "on fire" }, { force: true, progress: () => pages++ });
     await client.setQueue("printers/*", null);
     return [
       queues,

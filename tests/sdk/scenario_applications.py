@@ -192,7 +192,7 @@ def many() -> Any:
     until(lambda: len(list(client.instances(workflow="Fragile", error="on fire"))) == 3)
     resumed = client.fork(old[0], from_ref=2, force=True)
     pages: list[Any] = []
-    forks = client.bulk("fork", labels=labels, error="on fire", progress=pages.append).forks
+    forks = client.bulk("fork", labels=labels, error="on fire", force=True, progress=pages.append).forks
     client.set_queue("printers/*", None)
     return [
         queues, client.queues(), signalled, client.wait(resumed) == old[0], list(forks) == old[1:], len(pages) > 0,

@@ -119,7 +119,7 @@ def test_a_fork_continues_the_round(node: Node, client: Client) -> None:
 def test_a_fork_gets_the_signals_of_the_round(client: Client, failing: str, expected: str, caplog: Any) -> None:
     instance, _ = failed_mailer(client, failing)
     if failing == "b":
-        with pytest.raises(APIError, match=r"repeat operation 3 \(send\).*`retry`.*--from"):
+        with pytest.raises(APIError, match=r"have succeeded: send \(3\).*`retry`.*--from"):
             client.fork(instance)
     client.fork(instance, force=failing == "b")
     assert ("which have succeeded: send (3)" in caplog.text) == (failing == "b")
@@ -134,6 +134,22 @@ def test_a_fork_gets_the_signals_of_a_terminated_origin(node: Node, client: Clie
     control(node, "workflow", "terminate", str(instance))
     client.signal(client.fork(instance), "last", "c")
     until(lambda: sent == ["a", "b", "c"], 10)
+
+
+def test_a_bulk_retry_skips_a_cancelled_failure(client: Client) -> None:
+    broken.add(3)
+    single, selected, kept = (client.start(subscription, 3, labels={"plan": plan}) for plan in "aba")
+    for instance in single, selected, kept:
+        await_state(client, instance, "failed")
+    broken.clear()
+    with pytest.raises(APIError, match="has failed; retry it.*or cancel it"):
+        client.signal(single, "stop")
+    client.cancel(single)
+    assert client.bulk("cancel", labels={"plan": "b"}).done == []
+    assert client.bulk("cancel", labels={"plan": "b"}, state="failed").done == [selected]
+    assert [client.bulk("retry", labels={"plan": plan}).done for plan in "ab"] == [[kept], []]
+    client.wait(kept)
+    assert sent == [3]
 
 
 def test_a_retry_runs_beside_a_successor(client: Client) -> None:

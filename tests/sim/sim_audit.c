@@ -103,7 +103,7 @@ static const char *const always[] = {
 	"SELECT 'workflow ' || id || ' is ' || state || ', and has other ends than that' FROM pi_instance AS i WHERE"
 	" (state NOT IN ('running', 'paused')) <>"
 	" (SELECT total(kind IN ('result', 'failed', 'cancelled', 'terminated', 'no_result', 'runaway', 'overflow'))"
-	" - total(kind = 'retried') FROM pi_history AS h WHERE h.instance = i.id)",
+	" - total(kind = 'retried' OR kind = 'cancelled' AND " FOLLOWS_FAILURE ") FROM pi_history AS h WHERE h.instance = i.id)",
 	"SELECT 'workflow ' || instance || ' goes on after its end' FROM pi_history AS h WHERE kind IN ('result', 'cancelled')"
 	" AND EXISTS (SELECT 1 FROM pi_history AS l WHERE l.instance = h.instance AND l.seq > h.seq)",
 	"SELECT 'workflow ' || id || ' is ' || state || ' without a time of its end, or with one' FROM pi_instance"

@@ -6,6 +6,11 @@
 
 #include <sqlite3.h>
 
+/* This SQL says whether the instance was in the state `failed` before its event `h`. */
+#define FOLLOWS_FAILURE \
+	"((SELECT kind FROM pi_history WHERE instance = h.instance AND seq < h.seq AND kind IN" \
+	" ('start', 'retried', 'failed', 'runaway', 'overflow') ORDER BY seq DESC LIMIT 1) NOT IN ('start', 'retried'))"
+
 sqlite3 *audit_open(struct server *server);
 sqlite3_stmt *audit_prepare(struct sim *sim, sqlite3 *database, const char *sql);
 bool audit_row(struct sim *sim, sqlite3 *database, sqlite3_stmt *statement);

@@ -43,6 +43,8 @@ static const char *const checks[] = {
                " WHEN exceeded NOT NULL AND state = 'completed' AND process <> 'Function'"
                "  THEN ' exceeded its deadline, and then completed'"
                " WHEN state = 'cancelled' AND (error = '" DEADLINE_ERROR "') <> (exceeded NOT NULL)"
+               "  AND NOT EXISTS (SELECT 1 FROM pi_history AS h WHERE instance = id AND kind = 'cancelled' "
+               "AND " FOLLOWS_FAILURE ")"
                "  THEN ' gives the wrong reason for its end: ' || error"
                " END AS wrong FROM try) WHERE wrong NOT NULL"),
 };

@@ -430,7 +430,8 @@ static void steps_answer(struct sim *sim, const struct client_request *request,
 	(void)payload;
 	uint32_t subject = request->number / ACTIONS;
 	enum action action = request->number % ACTIONS;
-	bool may_have_ended = action == CANCEL || action == PAUSE || action == RESUME;
+	bool may_have_ended = action == CANCEL || action == PAUSE || action == RESUME ||
+	                      (action == RETRY && fans[subject].cancel_sent);
 	if (response->error != NULL && !(may_have_ended && response->error->code == ERR_CONFLICT))
 		sim_fail(sim, "a request about steps is refused: %s", response->error->text);
 	if (action == REGISTER)

@@ -13,7 +13,8 @@ import { loadDefinition } from "./definitions.js";
 /** @typedef {import("../lib/api.js").Row} Row */
 /** @typedef {import("../lib/view.js").View} View */
 
-export const CANCEL_TEXT = "Running steps are stopped, and the undo steps of completed ones are run.";
+export const CANCEL_TEXT =
+  "Running steps are stopped, and the undo steps of completed ones are run. A failed workflow runs nothing more, and can no longer be retried.";
 export const DELETE_TEXT =
   "The calls, history and signals are deleted too, and the key can be used again. This cannot be undone.";
 export const RETRY_TEXT =
@@ -153,14 +154,14 @@ export async function signalDialog(view, { id, process, version }, awaited, asRe
   if (awaited) /** @type {HTMLElement | null} */ (slot.querySelector("input, textarea, select"))?.focus();
 }
 
-/** @param {View} view @param {number} id */
-function cancelDialog(view, id) {
+/** @param {View} view @param {number} id @param {boolean} [hasFailed] */
+function cancelDialog(view, id, hasFailed) {
   const skipUndo = h("input", { type: "checkbox" });
   confirmAction(view, {
     title: `Cancel workflow #${id}?`,
     body: [
       h("p", {}, CANCEL_TEXT),
-      h("label", { class: "check" }, skipUndo, "Terminate immediately, without running undo steps"),
+      !hasFailed && h("label", { class: "check" }, skipUndo, "Terminate immediately, without running undo steps"),
     ],
     label: "Cancel workflow",
     danger: true,
@@ -242,6 +243,7 @@ export function actions(view, instance, awaited, retriable) {
   if (finished_ms !== null)
     return [
       !keep_id && ui.changeButton("Delete", "trash", () => deleteDialog(view, id), "danger"),
+      state === "failed" && ui.changeButton("Cancel", "stop", () => cancelDialog(view, id, true), "danger"),
       keep,
       ui.changeLink("Run again", href(["start", process], { from: id })),
       ui.changeButton(

@@ -507,7 +507,7 @@ export class Client extends Transfers {
   /**
    * Starts a new instance with the arguments of another, and with its results before the operation `fromRef`, if given.
    * @returns The id of the new instance.
-   * @throws ApiError "conflict" if those results may have been undone, unless `force` is set.
+   * @throws ApiError "conflict" if it would repeat a function's work or reuse undone results, unless `force` is set.
    */
   async fork(instance: InstanceId, options: { fromRef?: number; force?: boolean } = {}): Promise<number> {
     checkOptions("fork()", options, ["fromRef", "force"]);
@@ -566,7 +566,7 @@ export class Client extends Transfers {
     await this.#write({ method: "POST", path: route`/v1/instances/${idOf(instance)}/${action}` });
   }
 
-  /** Cancels an instance. It may still be compensating when this returns. */
+  /** Cancels an instance. It may still be compensating when this returns. A failed one can no longer be retried. */
   cancel(instance: InstanceId): Promise<void> {
     return this.#control(instance, "cancel");
   }

@@ -25,16 +25,28 @@ int catalog_has_cleaned_up(struct catalog *catalog, uint64_t instance)
 	return result != 0 ? result : found != 0;
 }
 
-int catalog_failed_descendants(struct catalog *catalog, uint64_t instance, struct buffer *out)
+static int append_ids(struct catalog *catalog, sqlite3_stmt *statement, struct buffer *out)
 {
-	sqlite3_stmt *statement;
-	int result = STATEMENT_BIND(catalog, STATEMENT_FAILED_DESCENDANTS, &statement, sql_number(instance));
-	if (result != 0)
-		return result;
+	int result;
 	while ((result = statement_row(catalog, statement)) == 1)
 		buffer_append(out, &(uint64_t){column_number(statement, 0)}, sizeof(uint64_t));
 	statement_end(statement);
 	return result;
+}
+
+int catalog_failed_descendants(struct catalog *catalog, uint64_t instance, struct buffer *out)
+{
+	sqlite3_stmt *statement;
+	int result = STATEMENT_BIND(catalog, STATEMENT_FAILED_DESCENDANTS, &statement, sql_number(instance));
+	return result != 0 ? result : append_ids(catalog, statement, out);
+}
+
+int catalog_incomplete_descendants(struct catalog *catalog, uint64_t instance, uint32_t first_ref, struct buffer *out)
+{
+	sqlite3_stmt *statement;
+	int result = STATEMENT_BIND(catalog, STATEMENT_INCOMPLETE_DESCENDANTS, &statement, sql_number(instance),
+	                            sql_number(first_ref));
+	return result != 0 ? result : append_ids(catalog, statement, out);
 }
 
 int catalog_fork_events(struct catalog *catalog, uint64_t instance, uint64_t seq, uint32_t first_ref, uint32_t last_ref,

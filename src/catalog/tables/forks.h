@@ -13,6 +13,9 @@ int catalog_fork_of_line(struct catalog *catalog, uint64_t instance, uint64_t *r
 int catalog_fork_in_force(struct catalog *catalog, uint64_t instance, uint64_t *ret_fork);
 /* Appends, each as a uint64_t, the descendants that have a key and have ended without a result. */
 int catalog_failed_descendants(struct catalog *catalog, uint64_t instance, struct buffer *out);
+/* Appends, each as a uint64_t, the children from `first_ref` on that are neither detached nor completed, and their children
+ * of that kind. */
+int catalog_incomplete_descendants(struct catalog *catalog, uint64_t instance, uint32_t first_ref, struct buffer *out);
 /* Returns 1 if the instance has called an undo or a finally, or if its function has been told of a cancellation. */
 int catalog_has_cleaned_up(struct catalog *catalog, uint64_t instance);
 

@@ -58,6 +58,11 @@
 	  " UNION SELECT instance FROM line JOIN instance_parent ON parent = member AND started)" \
 	  " SELECT id FROM line CROSS JOIN pi_instance ON id = member" \
 	  " WHERE id <> ?1 AND key IS NOT NULL AND " SQL_HAS_GIVEN_UP " ORDER BY id") \
+	X(STATEMENT_INCOMPLETE_DESCENDANTS, \
+	  "WITH RECURSIVE line(member) AS (SELECT ?1 UNION SELECT id FROM line" \
+	  " CROSS JOIN instance_parent ON parent = member AND started AND NOT detached AND (member <> ?1 OR ref >= ?2)" \
+	  " CROSS JOIN pi_instance ON id = instance AND state <> 'completed')" \
+	  " SELECT member FROM line WHERE member <> ?1 ORDER BY 1") \
 	X(STATEMENT_HAS_CLEANED_UP, "SELECT 1 FROM pi_history WHERE instance = ?1" \
 	  " AND (kind = 'cancel_raised' OR (kind = 'call' AND instr(detail, ',\"purpose\":'))) LIMIT 1") \
 	X(STATEMENT_FORK_EVENTS, "SELECT " ROW_NAMES(FORK_EVENT_COLUMNS) " FROM pi_history WHERE instance = ?1 AND seq >= ?2" \

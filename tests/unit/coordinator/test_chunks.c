@@ -164,7 +164,7 @@ static void writes_after_result(struct machine_fixture *fixture, uint64_t instan
 
 static void forks_from(struct machine_fixture *fixture, uint64_t instance, uint32_t from)
 {
-	Log__Entry command = ENTRY_FORK(.instance = instance, .from_ref = from);
+	Log__Entry command = ENTRY_FORK(.instance = instance, .from_ref = from, .force = true);
 	fixture->session = opens_session(fixture);
 	machine_fixture_apply(fixture, &command);
 	fixture->session = 0;

@@ -325,7 +325,7 @@ static void later_failures_and_timers_of_earlier_operations_run_again(void **sta
 	completes(fixture, 1, 1, "1");
 	breaks(fixture, 1, 2);
 	passes(fixture, 100);
-	assert_int_equal(forks(fixture, 1, 4, 0), 2);
+	assert_int_equal(forks(fixture, 1, 4, FORCE), 2);
 	assert_tells(fixture, "SELECT state, due_ms - called_ms FROM pi_call WHERE instance = 2",
 	             "done|-,ready|-,running|100");
 }

@@ -188,6 +188,89 @@ static void a_fork_of_a_handled_failure_needs_force(void **state)
 	assert_int_equal(fixture->answer.code, 0);
 }
 
+static void a_fork_of_an_unfinished_function_needs_force(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	function_starts(fixture);
+	function_answers(fixture, RUN(1, "'output':1") "," WAIT(2, "go"));
+	for (uint32_t from = 0; from <= 2; from += 2) {
+		asks(fixture, &ENTRY_FORK(.instance = 1, .from_ref = from));
+		assert_said(fixture, "cancel it first, or use --force");
+	}
+	asks(fixture, &ENTRY_FORK(.instance = 1, .force = true));
+	assert_tells(fixture, STATES, "1|running,2|running");
+}
+
+static void a_fork_that_repeats_a_step_needs_force_or_an_operation(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	function_starts(fixture);
+	function_answers(fixture, RUN(1, "'output':1") "," FAILED_RUN(2) "," FAIL);
+	asks(fixture, &ENTRY_FORK(.instance = 1));
+	assert_said(fixture, "which have succeeded: r1 (1); use `retry` or `fork --from`");
+	asks(fixture, &ENTRY_FORK(.instance = 1, .from_ref = 1));
+	assert_tells(fixture, STATES, "1|failed,2|running");
+}
+
+/* The function 1 fails because its child 2 has failed after a successful step. */
+static void fails_with_its_child(struct machine_fixture *fixture)
+{
+	function_starts(fixture);
+	function_answers(fixture, "{'op':'start','ref':1,'name':'Child'}");
+	signals(fixture, 1, "late", "null", "7");
+	instance_answers(fixture, 2, RUN(1, "'output':1") "," FAILED_RUN(2) "," FAIL);
+	function_answers(fixture, "{'op':'fail','error':'no','failures':[1]}");
+}
+
+static void a_fork_that_repeats_the_step_of_a_child_needs_force(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	fails_with_its_child(fixture);
+	asks(fixture, &ENTRY_FORK(.instance = 1));
+	assert_said(fixture, "which have succeeded: r1 (1) of workflow 2;");
+}
+
+static void a_cancellation_ends_a_failed_instance_and_its_children_for_good(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	fails_with_its_child(fixture);
+	asks(fixture, &ENTRY_CANCEL(.instance = 2));
+	assert_said(fixture, "workflow 1 would start it again");
+	asks(fixture, &ENTRY_CANCEL(.instance = 1));
+	assert_int_equal(fixture->answer.code, 0);
+	assert_tells(fixture, "SELECT state, held_by FROM pi_instance", "cancelled|-,cancelled|-");
+	assert_tells(fixture, UNHANDLED, "1|late|7");
+	assert_tells(fixture, COUNTED, "Main|1");
+	machine_fixture_reload(fixture);
+	asks(fixture, &ENTRY_RETRY(.instance = 1, .force = true));
+	assert_said(fixture, "is cancelled");
+}
+
+static void the_cancellation_of_an_origin_names_its_fork(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	function_starts(fixture);
+	function_answers(fixture, FAIL);
+	asks(fixture, &ENTRY_FORK(.instance = 1));
+	asks(fixture, &ENTRY_CANCEL(.instance = 1));
+	assert_said(fixture, "workflow 2 has taken over its work");
+	assert_tells(fixture, STATES, "1|failed,2|running");
+}
+
+static void an_older_cluster_forks_any_function_and_cancels_no_failed_one(void **state)
+{
+	struct machine_fixture *fixture = *state;
+	fixture->version = FEATURE_ROUNDS - 1;
+	function_starts(fixture);
+	function_answers(fixture, RUN(1, "'output':1"));
+	asks(fixture, &ENTRY_FORK(.instance = 1));
+	function_answers(fixture, FAIL);
+	asks(fixture, &ENTRY_FORK(.instance = 1));
+	asks(fixture, &ENTRY_CANCEL(.instance = 1));
+	assert_said(fixture, "workflow 1 is failed");
+	assert_tells(fixture, STATES, "1|failed,2|running,3|running");
+}
+
 static void a_retry_repeats_the_failure_that_ended_the_function(void **state)
 {
 	struct machine_fixture *fixture = *state;
@@ -285,6 +368,12 @@ int main(void)
 		MACHINE_TEST(a_refused_send_is_unhandled_and_a_detached_start_is_done),
 		MACHINE_TEST(a_child_with_a_used_key_and_other_arguments_is_refused),
 		MACHINE_TEST(a_fork_of_a_handled_failure_needs_force),
+		MACHINE_TEST(a_fork_of_an_unfinished_function_needs_force),
+		MACHINE_TEST(a_fork_that_repeats_a_step_needs_force_or_an_operation),
+		MACHINE_TEST(a_fork_that_repeats_the_step_of_a_child_needs_force),
+		MACHINE_TEST(a_cancellation_ends_a_failed_instance_and_its_children_for_good),
+		MACHINE_TEST(the_cancellation_of_an_origin_names_its_fork),
+		MACHINE_TEST(an_older_cluster_forks_any_function_and_cancels_no_failed_one),
 		MACHINE_TEST(a_retry_repeats_the_failure_that_ended_the_function),
 		MACHINE_TEST(a_forced_retry_takes_the_handlers_out_of_the_journal),
 		MACHINE_TEST(a_retry_replaces_a_keyed_child_that_has_compensated),

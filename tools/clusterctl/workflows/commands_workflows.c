@@ -340,7 +340,7 @@ static const struct command_line commands[] = {
 	{
 		.words = "workflow cancel",
 		.usage = "ID | --all",
-		.summary = "cancel a running workflow and undo its completed steps",
+		.summary = "cancel a running workflow and undo its steps, or end a failed one for good",
 		.example = "clusterctl workflow cancel 12",
 		.values_max = 1,
 		.flags = {BULK_FLAGS},
@@ -438,7 +438,7 @@ static const struct command_line commands[] = {
 				{"--from", NULL, "REF",
                                  "reuse the results before this call, instead of starting from the beginning"},
 				{"--force", NULL, NULL,
-                                 "fork even if it runs other code, reuses undone results or repeats signals"},
+                                 "fork even if it runs other code, reuses undone results or repeats work"},
 				BULK_FLAGS,
 			},
 		.run = run_fork,

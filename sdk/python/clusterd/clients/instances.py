@@ -139,7 +139,10 @@ class Instances(Storage):
             yield row
 
     def cancel(self, instance: Instance) -> None:
-        """Cancels an instance, which then compensates. Raises APIError "conflict" if it has finished."""
+        """Cancels an instance, which then compensates. A failed one runs no code, and can no longer be retried.
+
+        Raises APIError "conflict" if it has finished in another way.
+        """
         pass_on_warning(self.transport.write("POST", self._path(instance, "/cancel")))
 
     def terminate(self, instance: Instance) -> None:
@@ -167,10 +170,10 @@ class Instances(Storage):
 
         Args:
             from_ref: Keep the results of the operations before the one with this ref. Default: keep none.
-            force: Keep results although the instance has compensated or cleaned up, and may have undone them.
+            force: Repeat steps that have succeeded, run beside an unfinished function, or keep undone results.
 
         Raises:
-            APIError: With the code "conflict", it needs `force`. The message lists the results.
+            APIError: With the code "conflict", it needs `force`. The message says why.
         """
         body = encode(fork_members(from_ref, force))
         return int(pass_on_warning(self.transport.write("POST", self._path(instance, "/fork"), body))["id"])

@@ -67,7 +67,8 @@ int code_prepare_retry(struct machine *machine, uint64_t id, bool force, struct 
 				"workflow %" PRIu64 " cannot be retried: its function handled the failure with further "
 				"operations, which may have undone its work; fork it%s, or if they "
 				"have not, use `retry --force`, which repeats none of its finished steps",
-				id, machine->version >= FEATURE_ROUNDS ? " to repeat all of its steps" : "");
+				id,
+				machine->version >= FEATURE_ROUNDS ? " with --force to repeat all of its steps" : "");
 	} else if (found == 0 || numbers.compensated)
 		*ret_answer = answer_error(ERR_CONFLICT,
 		                           "workflow %" PRIu64

@@ -6,11 +6,15 @@
 #include "coordinator/state/instances/control.h"
 
 #include "base/json_reader.h"
+#include "catalog/tables/code.h"
+#include "catalog/tables/forks.h"
+#include "catalog/tables/held.h"
 #include "catalog/tables/remembered_keys.h"
 #include "coordinator/state/functions/code_hooks.h"
 #include "coordinator/state/instances/internal.h"
 #include "coordinator/state/instances/keeping.h"
 #include "coordinator/state/instances/reuse.h"
+#include "coordinator/state/instances/unhandled.h"
 #include "coordinator/state/jobs/internal.h"
 #include "base/json_writer.h"
 #include "catalog/tables/control.h"
@@ -56,11 +60,82 @@ static int set_paused(struct machine *machine, struct running *running, bool pau
 	return code;
 }
 
+/* Returns 1 if the instance has failed, or else 0 or an error. */
+static int has_failed(struct machine *machine, uint64_t id)
+{
+	struct catalog_instance row;
+	int code = catalog_instance_read(machine->catalog, id, &row);
+	return code == 0 ? slice_is(row.state, "failed") : code == ERR_NOT_FOUND ? 0 : code;
+}
+
+/* Changes the state of an instance that has failed, and leaves any other. It has ended already, so no code runs. */
+static int mark_cancelled(struct machine *machine, uint64_t id)
+{
+	struct catalog_instance old;
+	int code = catalog_instance_read(machine->catalog, id, &old);
+	if (code != 0 || !slice_is(old.state, "failed"))
+		return code;
+	const struct catalog_instance row = {.id = id,
+	                                     .state = SLICE("cancelled"),
+	                                     .error = SLICE("cancelled"),
+	                                     .finished_ms = machine->now,
+	                                     .step = old.step};
+	code = unhandled_cancel_failed(machine, id);
+	if (code == 0)
+		code = catalog_instance_update(machine->catalog, &row);
+	if (code == 0)
+		code = history(machine, id, "cancelled", 0, SLICE("{\"message\":\"cancelled\"}"));
+	if (code == 0)
+		code = catalog_unhold(machine->catalog, id);
+	return code != 0 ? code : catalog_release_descendants(machine->catalog, id);
+}
+
+static void note_parent(void *ret_parent, const struct catalog_link *link)
+{
+	if (link->started && !link->detached)
+		*(uint64_t *)ret_parent = link->parent;
+}
+
+/* Ends a failed instance and its failed children for good. It is refused if the work would go on through another instance. */
+static int cancel_failed(struct machine *machine, uint64_t id, struct answer *ret_answer)
+{
+	uint64_t fork = 0, parent = 0;
+	int code = catalog_fork_in_force(machine->catalog, id, &fork);
+	if (code == 0)
+		code = catalog_links_of_child(machine->catalog, id, note_parent, &parent);
+	if (code != 0 || (code = has_failed(machine, parent)) < 0)
+		return code;
+	if (fork != 0 || code == 1) {
+		*ret_answer = answer_error(
+			ERR_CONFLICT, "workflow %" PRIu64 " has failed, and workflow %" PRIu64 " %s", id,
+			fork != 0 ? fork : parent,
+			fork != 0
+				? "has taken over its work after a fork; cancel that one first, unless it has completed"
+				: "would start it again in a retry; cancel that parent instead");
+		return 0;
+	}
+	struct buffer ids = BUFFER_EMPTY;
+	buffer_append(&ids, &id, sizeof id);
+	code = catalog_incomplete_descendants(machine->catalog, id, 0, &ids);
+	for (size_t at = 0; at < ids.size && code == 0; at += sizeof id) {
+		memcpy(&id, ids.data + at, sizeof id);
+		code = mark_cancelled(machine, id);
+	}
+	buffer_finish(&ids);
+	return code;
+}
+
 /* A cancelled instance may have steps left to undo, which must not wait for a resume. */
 static int cancel(struct machine *machine, const Log__Entry *command, struct answer *ret_answer, struct error *error)
 {
-	int code = apply_cancel(machine, command, ret_answer, error);
-	struct running *running = machine_find(machine, command->cancel->instance);
+	uint64_t id = command->cancel->instance;
+	int code = machine->version >= FEATURE_ROUNDS ? has_failed(machine, id) : 0;
+	if (code == 1 && (code = machine_flush(machine)) == 0) /* It may have failed a moment ago. */
+		return catalog_failed(machine, cancel_failed(machine, id, ret_answer), error);
+	if (code != 0)
+		return catalog_failed(machine, code, error);
+	code = apply_cancel(machine, command, ret_answer, error);
+	struct running *running = machine_find(machine, id);
 	if (code != 0 || (running == NULL && (ret_answer->code != 0 || machine->version < FEATURE_CANCEL_WARNINGS)))
 		return code;
 	if (command->cancel->warning.len != 0) {

@@ -75,12 +75,19 @@ static int check_not_forked(struct fork *fork)
 	return code;
 }
 
-/* The steps of a second fork have new idempotency keys, so nothing else would keep them from taking effect twice. */
-static int check_not_taken_over(struct fork *fork)
+/* The steps of a fork have new idempotency keys, so nothing else would keep them from taking effect twice. */
+static int check_sole_run(struct fork *fork)
 {
 	uint64_t other = 0;
 	if (fork->machine->version < FEATURE_ROUNDS)
 		return 0;
+	if (fork->origin.finished_ms == 0)
+		*fork->answer = answer_error(ERR_CONFLICT,
+		                             "workflow %" PRIu64
+		                             " has not finished, so a fork would do its work a second time; to "
+		                             "continue it with new code, use `move`, or `retry` if it is blocked; "
+		                             "otherwise cancel it first, or use --force to run both",
+		                             fork->origin.id);
 	int code = catalog_fork_in_force(fork->machine->catalog, fork->origin.id, &other);
 	if (other != 0)
 		*fork->answer = answer_error(ERR_CONFLICT,
@@ -393,21 +400,12 @@ static void warn_of_newer_version(const struct fork *fork, struct buffer *warnin
 	              newest->version);
 }
 
-static void warn_of_old_build(const struct fork *fork, const struct running *running, struct buffer *warning)
-{
-	if (fork->machine->version >= FEATURE_ROUNDS && instance_is_on_old_build(fork->machine, running))
-		buffer_format(warning,
-		              "%sthe fork begins on build %u, that of its origin, and not on the current one; to run "
-		              "the current code, use `workflow move %" PRIu64
-		              "`, or `workflow retry` once it has failed",
-		              warning->size != 0 ? "; " : "", running->build->version, running->id);
-}
-
 static struct text *join_warnings(const struct fork *fork, const struct running *running, struct buffer *warning)
 {
 	warn_of_newer_version(fork, warning);
-	if (fork->from != 0)
-		warn_of_old_build(fork, running, warning);
+	if (fork->machine->version >= FEATURE_ROUNDS && fork->from != 0 &&
+	    instance_is_on_old_build(fork->machine, running))
+		buffer_format(warning, "%s" MOVE_IS_PENDING, warning->size != 0 ? "; " : "");
 	struct text *of_links = fork_warn_of_links(fork, running->id);
 	if (of_links != NULL)
 		buffer_format(warning, "%s%.*s", warning->size != 0 ? "; " : "", SLICE_ARGS(text_slice(of_links)));
@@ -428,6 +426,8 @@ static int create(struct fork *fork, struct slice args, struct buffer *warning, 
 		code = instance_load_build(machine, running, fork->origin.id);
 	if (code != 0)
 		return code_catalog_error(machine, code, error);
+	if (fork->from != 0 && machine->version >= FEATURE_ROUNDS)
+		instance_ask_move(machine, running);
 	running->knows_reuse = running->has_no_keys = false; /* Both follow from its origin. */
 	*fork->answer = (struct answer){.number = running->id, .text = join_warnings(fork, running, warning)};
 	if (fork->from == 0)
@@ -485,11 +485,10 @@ int apply_fork(struct machine *machine, const Log__Entry *command, struct answer
 		code = code_catalog_error(machine, check_rerun(&fork, buffer_slice(&args)), error);
 	if (code == 0 && !is_refused(&fork) && fork.from != 0)
 		code = plan(&fork, command->fork->force, &warning, error);
-	bool continues = code == 0 && !is_refused(&fork) && fork.workflow->duties != NULL && has_given_up(&fork.origin);
-	if (continues && !command->fork->force)
-		code = code_catalog_error(machine, check_not_taken_over(&fork), error);
-	if (continues && code == 0 && !is_refused(&fork))
-		code = code_catalog_error(machine, fork_plan_signals(&fork, command->fork->force, &warning), error);
+	if (code == 0 && !is_refused(&fork) && fork.workflow->duties != NULL && !command->fork->force)
+		code = code_catalog_error(machine, check_sole_run(&fork), error);
+	if (code == 0 && !is_refused(&fork) && fork.workflow->duties != NULL && has_given_up(&fork.origin))
+		code = code_catalog_error(machine, fork_plan_round(&fork, command->fork->force, &warning), error);
 	if (code == 0 && !is_refused(&fork))
 		code = create(&fork, buffer_slice(&args), &warning, error);
 	buffer_finish(&warning);

@@ -66,9 +66,9 @@ int fork_write_call(struct fork *fork, const struct running *running, struct cat
 int fork_plan_flow(struct fork *fork, struct error *error);
 int fork_copy_flow(struct fork *fork, struct running *running);
 int fork_plan_function(struct fork *fork);
-/* Lists the `waits`. Without `force`, it refuses a fork that would handle their signals twice. The warning gets the
- * steps that have succeeded and that the fork repeats. */
-int fork_plan_signals(struct fork *fork, bool force, struct buffer *warning);
+/* Lists the `waits`, and finds the steps that have succeeded and that the fork repeats. Those refuse a fork from the
+ * beginning without `force`. For any other fork, they are appended to the warning. */
+int fork_plan_round(struct fork *fork, bool force, struct buffer *warning);
 int fork_copy_function(struct fork *fork, struct running *running);
 /* After the copy: the position in the fork's journal for one in the origin's, or 0 if that is before its last restart. */
 uint64_t fork_function_seq(const struct fork *fork, uint64_t seq);

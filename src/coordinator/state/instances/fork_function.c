@@ -121,36 +121,46 @@ int fork_plan_function(struct fork *fork)
 	return code;
 }
 
-struct signal_plan {
+struct round_plan {
 	struct fork *fork;
-	bool force;
+	uint64_t child; /* The journal is that of this descendant, or of the origin if this is 0. */
 	struct buffer repeated;
 	uint32_t unlisted;
 };
 
 static bool note_outcome(void *context, const struct catalog_journal_row *row)
 {
-	struct signal_plan *plan = context;
+	struct round_plan *plan = context;
 	struct fork *fork = plan->fork;
-	if (!slice_is(row->event, "return") || row->ref < fork->from || !slice_is(row->state, "done"))
+	if (!slice_is(row->event, "return") || (plan->child == 0 && row->ref < fork->from) ||
+	    !slice_is(row->state, "done"))
 		return true;
 	bool is_empty = json_get_bool(row->detail, "batch")
 	                        ? json_count(row->value) == 0
 	                        : row->name.size == 0 && json_kind(json_get(row->detail, "name")) != JSON_STRING;
-	if (slice_is(row->kind, "signal") && !is_empty)
+	if (plan->child == 0 && slice_is(row->kind, "signal") && !is_empty)
 		buffer_append(&fork->waits, &row->ref, sizeof row->ref);
 	if (!fork_has_effect(row->kind, row->name))
 		return true;
-	plan->unlisted += !fork_list_effect(&plan->repeated, row->name, row->ref);
-	if (!plan->force && fork->waits.size != 0)
-		*fork->answer = answer_error(ERR_CONFLICT,
-		                             "a fork of workflow %" PRIu64
-		                             " would get its signals again, and repeat operation %u (%.*s), which has "
-		                             "succeeded after one of them; use %s`fork --from` a later "
-		                             "operation, or --force to repeat it",
-		                             fork->origin.id, row->ref, SLICE_ARGS(row->name),
-		                             slice_is(fork->origin.state, "failed") ? "`retry`, or " : "");
-	return fork->answer->code == 0;
+	if (!fork_list_effect(&plan->repeated, row->name, row->ref))
+		plan->unlisted++;
+	else if (plan->child != 0)
+		buffer_format(&plan->repeated, " of workflow %" PRIu64, plan->child);
+	return true;
+}
+
+/* The fork starts a child that has no result from its beginning, and so repeats that child's steps too. */
+static int note_children(struct round_plan *plan, uint32_t first_ref)
+{
+	struct catalog *catalog = plan->fork->machine->catalog;
+	struct buffer ids = BUFFER_EMPTY;
+	int code = catalog_incomplete_descendants(catalog, plan->fork->origin.id, first_ref, &ids);
+	for (size_t at = 0; at < ids.size && code == 0; at += sizeof plan->child) {
+		memcpy(&plan->child, ids.data + at, sizeof plan->child);
+		code = catalog_journal(catalog, plan->child, 0, false, note_outcome, plan);
+	}
+	buffer_finish(&ids);
+	return code;
 }
 
 /* State machine 12 passed on only the signals that the function had not read. */
@@ -167,19 +177,29 @@ static int list_unread(struct fork *fork)
 	return code;
 }
 
-int fork_plan_signals(struct fork *fork, bool force, struct buffer *warning)
+int fork_plan_round(struct fork *fork, bool force, struct buffer *warning)
 {
-	struct signal_plan plan = {.fork = fork, .force = force};
-	struct code_numbers numbers = {.start_seq = FIRST_START_SEQ};
+	struct round_plan plan = {.fork = fork};
+	struct code_numbers numbers = {.first_ref = 1, .start_seq = FIRST_START_SEQ};
 	if (fork->machine->version < FEATURE_ROUNDS)
 		return list_unread(fork);
 	int code = code_read_numbers(fork->machine, fork->origin.id, &numbers);
 	if (code < 0)
 		return code;
 	code = catalog_journal(fork->machine->catalog, fork->origin.id, numbers.start_seq, false, note_outcome, &plan);
+	if (code == 0)
+		code = note_children(&plan, (uint32_t)numbers.first_ref);
 	if (plan.unlisted != 0)
 		buffer_format(&plan.repeated, " and %u more", plan.unlisted);
-	if (plan.repeated.size != 0)
+	bool can_retry = slice_is(fork->origin.state, "failed") && !numbers.compensated;
+	if (plan.repeated.size != 0 && fork->from == 0 && !force)
+		*fork->answer = answer_error(ERR_CONFLICT,
+		                             "a fork of workflow %" PRIu64
+		                             " would repeat these steps, which have succeeded: %s; use %s`fork --from` "
+		                             "a later operation to keep them, or --force to repeat them",
+		                             fork->origin.id, buffer_string(&plan.repeated),
+		                             can_retry ? "`retry` or " : "");
+	else if (plan.repeated.size != 0)
 		buffer_format(warning, "%sthe fork repeats these steps, which have succeeded: %s",
 		              warning->size != 0 ? "; " : "", buffer_string(&plan.repeated));
 	buffer_finish(&plan.repeated);

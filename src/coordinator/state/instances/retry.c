@@ -367,9 +367,7 @@ int instance_retry(struct machine *machine, const Log__Entry *command, bool stay
 		              " this workflow calls the newest versions of its processes\"}"));
 	else if (running != NULL && command->retry->renew && machine->version >= FEATURE_ROUNDS &&
 	         instance_is_on_old_build(machine, running))
-		ret_answer->text = text_create(
-			SLICE("{\"warning\":\"it stays on its old build unless a replay on the current build accepts"
-		              " the move; see `workflow show` (`build`, and `not_moved` after a refusal)\"}"));
+		ret_answer->text = text_create(SLICE("{\"warning\":\"" MOVE_IS_PENDING "\"}"));
 	else if (retried.changes.size != 0)
 		ret_answer->text = retry_versions_warning(buffer_slice(&retried.changes));
 	buffer_finish(&retried.changes);

@@ -117,8 +117,8 @@ static int report_queued(void *context, const struct queued_signal *signal)
 	const struct visit *visit = context;
 	if (signal->is_settled)
 		return 0;
-	code_defer(visit->machine, note_problem, visit->running->id);
-	return add_event(visit->machine, visit->running->id, signal->name, "the workflow ended first", signal->value);
+	code_defer(visit->machine, note_problem, visit->origin);
+	return add_event(visit->machine, visit->origin, signal->name, "the workflow ended first", signal->value);
 }
 
 int unhandled_end(struct machine *machine, struct running *running, const char *state)
@@ -139,8 +139,14 @@ int unhandled_end(struct machine *machine, struct running *running, const char *
 		return code;
 	if (visit.running != NULL)
 		return catalog_queued_signals(machine->catalog, running->id, true, send_unsettled, &visit);
-	return catalog_queued_signals(machine->catalog, running->id, completes, report_queued,
-	                              &(struct visit){machine, running, NULL, 0});
+	return catalog_queued_signals(machine->catalog, running->id, completes, report_queued, &visit);
+}
+
+int unhandled_cancel_failed(struct machine *machine, uint64_t id)
+{
+	struct visit visit = {.machine = machine, .origin = id};
+	int code = catalog_listeners_delete(machine->catalog, id);
+	return code != 0 ? code : catalog_queued_signals(machine->catalog, id, false, report_queued, &visit);
 }
 
 static int count_queued(void *count, const struct queued_signal *signal)

@@ -17,6 +17,8 @@ int signal_dropped(struct machine *machine, struct running *running, struct slic
 int signal_not_redelivered(struct machine *machine, const struct catalog_request *row, struct slice reason);
 /* Reports what is left. Call it before the last event, when the rows of `request` have been settled. */
 int unhandled_end(struct machine *machine, struct running *running, const char *state);
+/* Reports the signals that a failed instance has kept, because it is being cancelled. */
+int unhandled_cancel_failed(struct machine *machine, uint64_t id);
 /* Call it before an instance is deleted. It counts the signals that a failed one has kept, unless a fork has them. */
 int unhandled_delete(struct machine *machine, uint64_t id);
 /* Sends a new fork the signals of these waits of its origin, each a uint32_t, and then the queued signals. */

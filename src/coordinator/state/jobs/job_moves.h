@@ -4,6 +4,12 @@
 
 #include "coordinator/state/internal.h"
 
+/* This is the warning of a retry or a fork that has asked to leave an old build. */
+#define MOVE_IS_PENDING                                                                                         \
+	"it stays on its old build unless a replay on the current build accepts the move; see `workflow show` " \
+	"(`build`, "                                                                                            \
+	"and `not_moved` after a refusal)"
+
 /* Withdraws a move that was asked for earlier. */
 void instance_withdraw_move(struct machine *machine, struct running *running);
 /* Whether it belongs to an old build, and the current one would take it without being asked. */

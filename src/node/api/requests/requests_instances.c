@@ -12,8 +12,10 @@
 #include "coordinator/state/instances/call_queues.h"
 #include "coordinator/state/instances/cleanup.h"
 #include "coordinator/state/instances/signals.h"
+#include "node/replication/replication.h"
 #include "records/labels.h"
 #include "records/value_types.h"
+#include "records/version.h"
 #include "wire/actions.h"
 #include "wire/start.h"
 #include "workflow/code/members.h"
@@ -348,8 +350,8 @@ void request_signal_instance(const struct request *request, uint64_t id)
 		request_refuse(request, ERR_CONFLICT,
 		               "workflow %" PRIu64
 		               " is not running, because it has failed; retry it and send the signal "
-		               "again, or delete it, so that no retry continues it without the signal",
-		               id);
+		               "again, or %s it, so that no retry continues it without the signal",
+		               id, versions_current(request->node) >= FEATURE_ROUNDS ? "cancel" : "delete");
 	} else if (running == NULL) {
 		request_refuse(request, ERR_CONFLICT, "workflow %" PRIu64 " does not exist or is not running", id);
 	} else if (value_types_check(to_slice(body->types), &error) != 0) {
