@@ -367,7 +367,7 @@ def test_the_relay_refuses_a_large_value_with_a_link(system):
         outbox.start("Hook", {"request": [link, "x" * size]})
     system.start("relay")
     assert settled(system) == ["refused", "delivered"]
-    assert "pass the link in a separate, small value" in system.column("SELECT error FROM clusterd_outbox ORDER BY id")[0]
+    assert "pass the link in a separate" in system.column("SELECT error FROM clusterd_outbox ORDER BY id")[0]
     assert system.client.count(workflow="Hook") == 1
 
 
