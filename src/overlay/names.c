@@ -5,6 +5,7 @@
 #include "overlay/protocol.h"
 
 #define REVERSE_ZONE ".in-addr.arpa"
+#define SERVICE_ZONE ".service.clusterd" /* daemon/dns/names.h describes its names. */
 
 enum meaning { JOB_ITSELF, TASK_OF_JOB, JOB_OR_ALIAS, TASK_OF_ALIAS };
 
@@ -124,6 +125,25 @@ static bool is_reverse_of_range(const struct network_map *map, struct slice name
 	       ipv4_range_has(map->range, __builtin_bswap32(reversed));
 }
 
+/* The node's server does not know which task asks, so it would take a job without a namespace for one of `default`. */
+static bool would_reach_default(const struct network_map *map, uint32_t client, const char *name)
+{
+	const char *zone = strlen(name) > strlen(SERVICE_ZONE) ? name + strlen(name) - strlen(SERVICE_ZONE) : name;
+	if (strcmp(zone, SERVICE_ZONE) != 0)
+		return false;
+	const char *end = memrchr(name, '.', (size_t)(zone - name));
+	if (end != NULL) { /* The label before the last is a protocol, or else the job of a namespace. */
+		const char *dot = memrchr(name, '.', (size_t)(end - name)), *label = dot != NULL ? dot + 1 : name;
+		if (strncmp(label, "_tcp.", 5) != 0 && strncmp(label, "_udp.", 5) != 0)
+			return false;
+	}
+	for (const struct map_service *one = map->services; one < map->services + map->service_count; one++) {
+		if (table_get(&map->members, map_member_key(one->network, client), 0) != 0)
+			return strchr(one->network_name, '~') != NULL;
+	}
+	return false;
+}
+
 static struct name_answer resolve_as(const struct network_map *map, uint32_t client, const char *name,
                                      enum meaning meaning)
 {
@@ -145,7 +165,7 @@ struct name_answer names_resolve(const struct network_map *map, uint32_t client,
 	if (answer.count == 0)
 		answer = resolve_as(map, client, name, TASK_OF_ALIAS);
 	answer.foreign = answer.count == 0 && strchr(name, '.') != NULL && !is_reverse_of_range(map, slice_of(name)) &&
-	                 table_get(&map->closed, client, 0) == 0;
+	                 table_get(&map->closed, client, 0) == 0 && !would_reach_default(map, client, name);
 	return answer;
 }
 

@@ -52,6 +52,10 @@ same "but not on the machine's other addresses" "$(peer ask 10.77.0.1 "$port")" 
 until_true "a template's endpoint on loopback works" answers "$(tasks_of plain)" peer_in "$client" ask '$(cat plain)'
 has "a task reaches a node on loopback" "$(within "$client" 'clusterctl status')" "the credential of a task is limited"
 same "and its DNS server" "$(peer_in "$client" resolve plain.service.clusterd)" 127.0.0.1
+job_file lookup 'job lookup { network = "shop" nodes = ["a"]
+	script = "for name in plain plain.default; do getent hosts $name.service.clusterd >/dev/null && echo $name; done" }'
+of a --namespace staging job run lookup.flow --wait >/dev/null 2>&1 || fail "the lookups fail"
+same "another namespace gets default's job only by its full name" "$(of a --namespace staging job logs lookup)" plain.default
 cp -r "$networks_here/../../../sdk/python/clusterd" "$(python3 -c 'import msgspec; print(*msgspec.__path__)')" .
 cat >shop.py <<'END'
 import socket

@@ -7,7 +7,7 @@
 
 #include "overlay/names.h"
 
-enum { DB = 1, WEB = 2, PROXY = 5, OTHER_DB = 6, FOREIGN = -1 };
+enum { DB = 1, WEB = 2, PROXY = 5, OTHER_DB = 6, STAGING = 7, FOREIGN = -1 };
 
 static struct network_map map;
 
@@ -23,7 +23,8 @@ static int setup(void **state)
 	                               "service front 10.9.0.102 proxy web-1 db-0\ntask 5 10.9.0.5 10.9.0.201 0 3\n"
 	                               "service front 10.9.0.105 proxy_0\n"
 	                               "service front 10.9.0.103 web www\ntask 2 10.9.0.2 10.9.0.201 0 3\n"
-	                               "service other 10.9.0.104 other_db db\ntask 6 10.9.0.6 10.9.0.201 0 3\n"),
+	                               "service other 10.9.0.104 other_db db\ntask 6 10.9.0.6 10.9.0.201 0 3\n"
+	                               "service staging~back 10.9.0.106 db\ntask 7 10.9.0.7 10.9.0.201 0 3\n"),
 	                         &map, NULL);
 }
 
@@ -96,6 +97,19 @@ static void only_names_with_a_dot_leave_the_node(void **state)
 	assert_int_equal(resolve(WEB, ""), 0);
 }
 
+static void only_default_may_omit_the_namespace_of_a_service(void **state)
+{
+	(void)state;
+	assert_int_equal(resolve(WEB, "db.service.clusterd"), FOREIGN);
+	assert_int_equal(resolve(STAGING, "db"), 106);
+	assert_int_equal(resolve(STAGING, "db.service.clusterd"), 0);
+	assert_int_equal(resolve(STAGING, "_sql._tcp.db.service.clusterd"), 0);
+	assert_int_equal(resolve(STAGING, "_udp.db.service.clusterd"), 0);
+	assert_int_equal(resolve(STAGING, "db.staging.service.clusterd"), FOREIGN);
+	assert_int_equal(resolve(STAGING, "_sql._tcp.db.default.service.clusterd"), FOREIGN);
+	assert_int_equal(resolve(STAGING, "7f000001.addr.clusterd"), FOREIGN);
+}
+
 static void tasks_keep_the_search_list_of_the_host(void **state)
 {
 	(void)state;
@@ -114,6 +128,7 @@ int main(void)
 		cmocka_unit_test(task_has_a_name_unless_a_job_has_it),
 		cmocka_unit_test(alias_yields_to_a_task_but_not_to_that_of_an_alias),
 		cmocka_unit_test(only_names_with_a_dot_leave_the_node),
+		cmocka_unit_test(only_default_may_omit_the_namespace_of_a_service),
 		cmocka_unit_test(tasks_keep_the_search_list_of_the_host),
 	};
 	return cmocka_run_group_tests(tests, setup, teardown);
