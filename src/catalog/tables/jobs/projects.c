@@ -101,6 +101,7 @@ int catalog_project_service_read(struct catalog *catalog, struct slice job_name,
 		ret_service->version = (uint32_t)column_number(row, 1);
 		ret_service->state = column_number(row, 2) != 0 ? STEP_WAITING : STEP_DONE;
 		ret_service->workflow_version = (uint32_t)column_number(row, 3);
+		ret_service->target = (uint32_t)column_number(row, 4);
 	}
 	return end(row, result);
 }
@@ -120,21 +121,6 @@ int catalog_project_service_cancel(struct catalog *catalog, struct slice job_nam
 int catalog_project_service_exited(struct catalog *catalog, struct slice job_name, uint64_t job)
 {
 	return STATEMENT_RUN(catalog, STATEMENT_PROJECT_SERVICE_EXITED, sql_name(job_name), sql_number(job));
-}
-
-int catalog_project_targets(struct catalog *catalog, bool (*each)(void *context, const struct project_service *row),
-                            void *context)
-{
-	sqlite3_stmt *row;
-	int result = STATEMENT_BIND(catalog, STATEMENT_PROJECT_TARGETS, &row, sql_number(0));
-	if (result != 0)
-		return result;
-	while ((result = statement_row(catalog, row)) == 1 &&
-	       each(context, &(struct project_service){.job_name = column_text(row, 0),
-	                                               .target = (uint32_t)column_number(row, 1),
-	                                               .version = (uint32_t)column_number(row, 2)}))
-		continue;
-	return end(row, result);
 }
 
 int catalog_project_next_waiting(struct catalog *catalog, struct arena *arena, struct slice *name)

@@ -54,11 +54,10 @@
 	X(STATEMENT_PROJECT_SERVICE_PUT, "INSERT OR REPLACE INTO project_service (project, service, " \
 	  ROW_NAMES(PROJECT_SERVICE_COLUMNS) ") VALUES (?, ?, " ROW_MARKS(PROJECT_SERVICE_COLUMNS) ")") \
 	X(STATEMENT_PROJECT_SERVICE_EXITED, "UPDATE project_service SET exited_job = ?2 WHERE job_name = ?1") \
-	X(STATEMENT_PROJECT_SERVICE_READ, "SELECT job, version, state = 'waiting', workflow_version" \
+	X(STATEMENT_PROJECT_SERVICE_READ, "SELECT job, version, state = 'waiting', workflow_version, target" \
 	  " FROM project_service WHERE job_name = ?1") \
 	X(STATEMENT_PROJECT_SERVICE_CANCEL, "UPDATE project_service SET state = iif(state = 'done', state, 'cancelled')," \
 	  " reason = NULL WHERE job_name = ?1") \
-	X(STATEMENT_PROJECT_TARGETS, "SELECT job_name, target, version FROM project_service WHERE target > ?1 ORDER BY job_name") \
 	X(STATEMENT_PROJECT_NEXT_WAITING, "SELECT min(project) FROM project_service WHERE state = 'waiting' AND project > ?1") \
 	X(STATEMENT_PROJECT_REVISION_READ, "SELECT services FROM project_revision WHERE project = ?1 AND revision = ?2") \
 	X(STATEMENT_PROJECT_REVISION_PUT, "INSERT INTO project_revision VALUES (?1, ?2, ?3, ?4, ?5, ?3 = 'adopt', NULL)") \
@@ -132,7 +131,7 @@ void project_finish(struct project *project);
 /* Writes its own row, and those of all its services. */
 int catalog_project_put(struct catalog *catalog, const struct project *project);
 int catalog_project_service_put(struct catalog *catalog, struct slice project, const struct project_service *row);
-/* Reads only `job`, `version`, `workflow_version`, and whether `state` is STEP_WAITING. All are 0 without a row. */
+/* Reads only `job`, `version`, `target`, `workflow_version`, and whether `state` is STEP_WAITING. All are 0 without a row. */
 int catalog_project_service_read(struct catalog *catalog, struct slice job_name, struct project_service *ret_service);
 /* What has become of the run that a project wants of a batch job. Returns one of these, or an error. It reads
  * the table `job`, whose rows are written late, so it is only for the leader. */
@@ -141,10 +140,6 @@ int catalog_project_batch_state(struct catalog *catalog, struct slice job_name);
 /* Cancels the step of this job's service, unless it is done, and forgets its `reason`. */
 int catalog_project_service_cancel(struct catalog *catalog, struct slice job_name);
 int catalog_project_service_exited(struct catalog *catalog, struct slice job_name, uint64_t job);
-/* Visits the services that any project has in its newest revision, until `each` returns false. A row has only `job_name`,
- * `target` and `version`. */
-int catalog_project_targets(struct catalog *catalog, bool (*each)(void *context, const struct project_service *row),
-                            void *context);
 /* Replaces `name` by that of the next project with a waiting step, in the arena. After the last, its data is NULL. */
 int catalog_project_next_waiting(struct catalog *catalog, struct arena *arena, struct slice *name);
 

@@ -1,15 +1,17 @@
 /* See conflicts.h. */
 #include "coordinator/state/jobs/conflicts.h"
 
+#include "catalog/tables/jobs/job_history.h"
 #include "catalog/tables/jobs/projects.h"
 #include "catalog/tables/jobs/services.h"
 #include "coordinator/state/internal.h"
+#include "coordinator/state/owners.h"
 #include "overlay/names.h"
 #include "workflow/jobs/route.h"
 
-#define NEW_JOB UINT64_MAX /* in place of an id */
+#define NEW_JOB UINT64_MAX /* This stands for the id of a job that has none yet. */
 
-/* A job as it will be. One claim stands for the job itself, for a route of it, or for one of its names in a network. */
+/* A claim stands for a job as it will be after the change, for one of its routes, or for one of its names in a network. */
 struct claim {
 	const struct definition *definition;
 	uint64_t id;
@@ -24,6 +26,7 @@ struct survey {
 	struct buffer key;
 	struct claim *jobs, *routes, *names;
 	struct buffer *warnings;
+	bool hides_foreign_jobs;
 };
 
 static struct claim *find(const struct survey *survey, struct claim *table)
@@ -56,6 +59,9 @@ static void add_route(struct survey *survey, const struct claim *job, const stru
 	const struct claim *other = add(survey, &survey->routes, *job);
 	if (other == NULL || !other->changes || other->definition == job->definition)
 		return;
+	/* Only release 0.11 lets jobs of two namespaces run with the same host. */
+	if (survey->hides_foreign_jobs && !names_share_namespace(job->definition->name, other->definition->name))
+		return;
 	const struct claim *older = job->id < other->id ? job : other;
 	buffer_format(survey->warnings,
 	              older->id == NEW_JOB
@@ -86,7 +92,7 @@ static bool hosts_overlap(struct slice one, struct slice other)
 	return overlap;
 }
 
-/* `job` may be NULL. */
+/* In this function and the next, `job` may be NULL. */
 static bool has_host(const struct definition *job, struct slice host)
 {
 	for (uint32_t i = 0; job != NULL && job->kind == DEFINITION_JOB && i < job->job->route_count; i++) {
@@ -98,11 +104,36 @@ static bool has_host(const struct definition *job, struct slice host)
 
 static bool has_route_for(const struct definition *job, struct slice host)
 {
-	for (uint32_t i = 0; i < job->job->route_count; i++) {
+	for (uint32_t i = 0; job != NULL && job->kind == DEFINITION_JOB && i < job->job->route_count; i++) {
 		if (slice_equal(host, job->job->routes[i].host))
 			return true;
 	}
 	return false;
+}
+
+/* Returns the version that a job runs, or that `start` would run. The result is NULL if the job no longer exists: its project
+ * has removed it, or it has no project and has expired. `ret_next` gets the version that its project wants, or NULL.
+ * A catalog that fails stops the node after this command. */
+static const struct definition *kept_version(const struct machine *machine, struct slice name,
+                                             const struct definition **ret_next)
+{
+	const struct definition *newest = registry_find(machine->registry, name, 0);
+	const struct job *active = machine_job_named(machine, name);
+	struct project_service service = {0};
+	struct catalog_job_outcome ended = {0};
+	struct catalog_job_run run = {0};
+	catalog_project_service_read(machine->catalog, name, &service);
+	*ret_next = service.target != 0 ? registry_find(machine->registry, name, service.target) : NULL;
+	if (service.target != 0)
+		run.version = service.version;
+	else if (newest != NULL && !newest->pruned && owner_of_name(machine, name).kind != OWNED_BY_COMPOSE &&
+	         catalog_job_newest(machine->catalog, name, &ended) == 0)
+		catalog_job_run_read(machine->catalog, ended.id, &run);
+	buffer_finish(&run.name);
+	buffer_finish(&run.args);
+	if (active != NULL)
+		return active->definition;
+	return run.version != 0 ? registry_find(machine->registry, name, run.version) : NULL;
 }
 
 struct host_search {
@@ -111,32 +142,32 @@ struct host_search {
 	bool is_taken;
 };
 
-/* `start` runs the last version of a service, and `up` the newest. */
-static bool search_project(void *context, const struct project_service *service)
+/* The catalog is asked only about a job that has the host in some version. */
+static void search_job(void *context, const struct definition *newest)
 {
 	struct host_search *search = context;
-	const struct registry *registry = search->machine->registry;
-	search->is_taken = !names_share_namespace(service->job_name, search->job) &&
-	                   (has_host(registry_find(registry, service->job_name, service->target), search->host) ||
-	                    has_host(registry_find(registry, service->job_name, service->version), search->host));
-	return !search->is_taken;
+	if (search->is_taken || names_share_namespace(newest->name, search->job))
+		return;
+	const struct definition *any = registry_find(search->machine->registry, newest->name, 1), *next;
+	while (any != NULL && !has_host(any, search->host))
+		any = any->newer;
+	search->is_taken = any != NULL && (has_host(kept_version(search->machine, newest->name, &next), search->host) ||
+	                                   has_host(next, search->host));
 }
 
 static bool is_taken(const struct machine *machine, struct slice name, struct slice host)
 {
 	struct host_search search = {machine, name, host, false};
+	const struct definition *next;
 	for (const struct job *job = machine_jobs(machine); job != NULL; job = job->hh.next) {
 		if (job->state != JOB_STOPPING && !names_share_namespace(job->definition->name, name) &&
 		    has_host(job->definition, host))
 			return true;
 	}
-	/* Release 0.11 let a job take the host of a stopped project. That job can still be updated. */
-	const struct job *running = machine_job_named(machine, name);
-	if (machine->version < FEATURE_KEPT_HOSTS || (running != NULL && has_route_for(running->definition, host)))
-		return false;
-	/* A catalog that fails stops the node after this command. */
-	catalog_project_targets(machine->catalog, search_project, &search);
-	return search.is_taken;
+	if (machine->version >= FEATURE_KEPT_HOSTS)
+		registry_each_newest(machine->registry, search_job, &search);
+	/* Release 0.11 let a job take the host of a stopped job. Both then keep it, and either can run while the other does not. */
+	return search.is_taken && !has_route_for(kept_version(machine, name, &next), host);
 }
 
 int routes_check_hosts(const struct machine *machine, const struct definition *definition, struct error *error)
@@ -216,7 +247,7 @@ static bool warn_of_name(struct survey *survey, const struct definition *client,
 	return false;
 }
 
-/* The id by which the job's routes count as older or newer. A catalog that fails stops the node after this command. */
+/* Returns the id by which the job's routes count as older. A catalog that fails stops the node after this command. */
 static uint64_t order_of(const struct machine *machine, const struct definition *definition, uint64_t id)
 {
 	if (id != 0 && definition->job->route_count > 0)
@@ -227,7 +258,7 @@ static uint64_t order_of(const struct machine *machine, const struct definition 
 void jobs_warn_of_conflicts(const struct machine *machine, const struct job_intent *intents, size_t count,
                             struct buffer *warnings)
 {
-	struct survey survey = {.warnings = warnings};
+	struct survey survey = {.warnings = warnings, .hides_foreign_jobs = machine->version >= FEATURE_HIDDEN_JOBS};
 	for (size_t i = 0; i < count; i++) {
 		const struct job *job = machine_job_named(machine, intents[i].definition->name);
 		uint64_t id = order_of(machine, intents[i].definition, job != NULL ? job->id : intents[i].continued);

@@ -14,8 +14,8 @@ struct job_intent {
 void jobs_warn_of_conflicts(const struct machine *machine, const struct job_intent *intents, size_t count,
                             struct buffer *warnings);
 
-/* Host names are global. Returns ERR_CONFLICT if a route's host overlaps one that an active job or a project has in
- * another namespace. A project keeps its hosts while it is stopped. */
+/* Host names are global. Returns ERR_CONFLICT if a route's host overlaps that of a job in another namespace, even a
+ * stopped one. This reads the table `job`, so a command must have called jobs_flush. */
 int routes_check_hosts(const struct machine *machine, const struct definition *definition, struct error *error);
 
 #endif

@@ -5,6 +5,7 @@
 
 #include "catalog/tables/jobs/builds.h"
 #include "catalog/tables/jobs/job_rollouts.h"
+#include "coordinator/state/jobs/conflicts.h"
 #include "coordinator/state/jobs/good_versions.h"
 #include "coordinator/state/jobs/job_verdicts.h"
 #include "coordinator/state/jobs/task_ends.h"
@@ -322,6 +323,7 @@ static int revert_to(struct machine *machine, struct job *job, const struct defi
 {
 	struct slice name = job->definition->name;
 	const struct definition *previous;
+	struct error taken;
 	int released = target != NULL ? catalog_version_is_released(machine->catalog, name, target->version) : 0;
 	if (released < 0)
 		return released;
@@ -342,6 +344,8 @@ static int revert_to(struct machine *machine, struct job *job, const struct defi
 	else if (target == job->definition)
 		*ret_answer = answer_error(ERR_CONFLICT, "job %.*s is already at version %u", SLICE_ARGS(name),
 		                           target->version);
+	else if (machine->version >= FEATURE_KEPT_HOSTS && routes_check_hosts(machine, target, &taken) != 0)
+		*ret_answer = answer_error(ERR_CONFLICT, "%s", taken.text);
 	else {
 		int code = job_find_fallback(machine, job, &previous);
 		code = code != 0 ? code : project_keep_result(machine, job->id);
@@ -358,6 +362,7 @@ static int revert(struct machine *machine, struct job *job, uint32_t version, st
 	struct buffer skipped = BUFFER_EMPTY;
 	const struct definition *target = registry_find(machine->registry, job->definition->name, version);
 	int code = version == 0 ? job_find_revert_target(machine, job, &target, &skipped) : 0;
+	code = code != 0 ? code : jobs_flush(machine);
 	code = code != 0 ? code : revert_to(machine, job, target, version, ret_answer);
 	if (code == 0 && ret_answer->code == 0)
 		code = project_job_reverted(machine, job);

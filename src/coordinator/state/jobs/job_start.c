@@ -71,6 +71,8 @@ int job_check_start(struct machine *machine, const struct definition *definition
 		          SLICE_ARGS(settings->project_service));
 	else if (last->version != definition->version)
 		job_check_run(machine, definition, refusal);
+	else if (machine->version >= FEATURE_KEPT_HOSTS)
+		routes_check_hosts(machine, definition, refusal);
 	return released < 0 ? released : 0;
 }
 

@@ -410,7 +410,11 @@ int apply_run_jobs(struct machine *machine, const Log__Entry *command, struct an
 	struct buffer diagnostics = BUFFER_EMPTY;
 	int code = register_unit(machine, command, &registration, &diagnostics, ret_answer);
 	if (code == 0 && ret_answer->code == 0) {
-		if (can_run(machine, &registration, command->register_->check_build, ret_answer))
+		for (uint32_t i = 0; i < registration.count && code == 0; i++) {
+			const struct definition *one = registration.entries[i].definition;
+			code = one->kind == DEFINITION_JOB && one->job->route_count > 0 ? jobs_flush(machine) : 0;
+		}
+		if (code == 0 && can_run(machine, &registration, command->register_->check_build, ret_answer))
 			code = run_registered(machine, &registration, command, &diagnostics, ret_answer);
 		registration_finish(&registration);
 	}

@@ -260,9 +260,10 @@ static int fail_early_runs(struct machine *machine, const struct project_service
 
 int project_advance(struct machine *machine, struct project *project, const Log__ProjectChange *change)
 {
-	int code = 0;
 	if (project->entry != change->expected)
 		return 0; /* Another command came after the leader's decision. */
+	/* A step checks its hosts against the rows of stopped jobs. */
+	int code = jobs_flush(machine);
 	if (project->is_applied)
 		project_note_progress(machine, project->name);
 	for (size_t i = 0; i < change->n_items && code == 0; i++) {
