@@ -1,4 +1,4 @@
-/* Why nothing of a job is placed, in words. */
+/* Explains to a user why the tasks of a job are not placed. */
 #include "coordinator/scheduler/scheduler_parts.h"
 
 #include "base/memory.h"
@@ -33,7 +33,7 @@ enum reason {
 	REASON_COUNT,
 };
 
-/* Nodes that are left out by the same thing. */
+/* A group has the nodes that the job cannot use for the same reason. */
 struct group {
 	enum reason reason;
 	struct slice tag; /* or the name of a resource */
@@ -76,7 +76,7 @@ static bool lacks_resource(const struct node *node, const struct job *job, enum 
 	return false;
 }
 
-/* The first thing that keeps the job from the node. */
+/* Returns the first reason why the job cannot use the node. */
 static struct group reason_of(const struct scheduler *scheduler, const struct job *job, uint32_t slot)
 {
 	static const enum reason mismatches[] = {REASON_ROOM, REASON_DATACENTER, REASON_NOT_LISTED, REASON_LACKS_TAG,
@@ -316,7 +316,7 @@ static void write_reason(struct buffer *out, const struct group *group, const st
 	buffer_append_char(out, '\n');
 }
 
-/* What can be done about the first reason. */
+/* Advises what to do about the reason. */
 static void write_help(struct buffer *out, const struct group *group)
 {
 	static const char *const help[REASON_COUNT] = {
@@ -344,12 +344,26 @@ static void write_help(struct buffer *out, const struct group *group)
 		buffer_format(out, "What would help: %s.\n", help[group->reason]);
 }
 
+/* Batch work is meant to wait for its turn, so it gets this advice only if it has asked to go first. */
+static void write_priority(struct buffer *out, const struct scheduler *scheduler, const struct job *job)
+{
+	const struct owner *owner = job->owner;
+	if ((!settings_last(job->settings) && job->priority <= NAMESPACE_PRIORITY) ||
+	    !preemption_lacks_priority(scheduler, job))
+		return;
+	buffer_append_string(out, "priority: to preempt another namespace, the job needs a `priority` 10 above that work");
+	if (owner->max_priority < JOB_PRIORITY_MAX)
+		buffer_format(out, ", but is capped at %u until an administrator runs `quota set %s --max-priority N`",
+		              owner->max_priority, owner->name);
+	buffer_append_string(out, ".\n");
+}
+
 static const char *tasks(uint32_t count)
 {
 	return count == 1 ? "task" : "tasks";
 }
 
-/* What has to be true of all its tasks together. False: that is what it waits for. */
+/* Explains what all tasks of the job need together. Returns false if the job waits for that, and not for a node. */
 static bool write_whole(struct buffer *out, const struct job *job, uint32_t room)
 {
 	const struct job_settings *settings = job->settings;
@@ -442,6 +456,8 @@ void scheduler_explain(const struct scheduler *scheduler, uint64_t id, struct bu
 		if (first == NULL)
 			first = &groups.items[i];
 	}
+	if (first != NULL && room == 0)
+		write_priority(out, scheduler, job);
 	bool takes_any_room = job->settings->placement != JOB_RANDOM && job->settings->placement != JOB_PINNED;
 	if (room > 0 && groups.count > 0 && takes_any_room && !job->settings->group && job_demand(job) <= 1)
 		buffer_format(out, "%u of %u nodes: enough capacity; it will be placed next\n", room, groups.nodes);

@@ -652,7 +652,9 @@ uint32_t system_waiting(const struct scheduler *scheduler, const struct job *job
 /* --- scheduler_preempt.c -------------------------------------------------------------------------------------------- */
 
 bool preemption_could_help(const struct scheduler *scheduler, const struct job *job, uint32_t slot);
-/* Lower ones are told to go, for the sake of one task of the job. The placement that waits for them; NO_SLOT: that does not help. */
+/* Returns whether the job could preempt other namespaces on some node, if only its priority against them were higher. */
+bool preemption_lacks_priority(const struct scheduler *scheduler, const struct job *job);
+/* Preempts tasks for one task of the job. Returns the placement that waits for their end, or NO_SLOT if that does not help. */
 uint32_t preempt(struct scheduler *scheduler, struct job *job);
 /* Nobody was told. The placement has to be unmade. */
 void eviction_undo(struct scheduler *scheduler, uint32_t placement);

@@ -1,5 +1,5 @@
-/* Room for a task that fits nowhere, at the cost of lower ones on one node. Free ports are not made so, and neither is room for what is
- * placed whole. */
+/* Makes room for a task that fits nowhere, by stopping tasks of a lower priority on one node. No task is stopped for a port
+ * from the node's range, or for a job whose tasks are placed together. */
 #include "coordinator/scheduler/scheduler_parts.h"
 
 #include "base/memory.h"
@@ -15,7 +15,7 @@ struct victim {
 	bool port; /* it has a port that is asked for */
 };
 
-/* What is still needed when nobody goes; nothing of it above 0: enough. */
+/* Returns what the request lacks on the node if no further task stops. It fits if no amount is above 0. */
 static struct room shortage(const struct node *node, const struct request *request)
 {
 	return (struct room){
@@ -30,23 +30,23 @@ static bool is_enough(struct room short_of, const struct amounts *supply, const 
 }
 
 /* A replacement takes no other service down. A level has the allocations of all owners, so it does not tell which of them a
- * job of a namespace may preempt. */
-static bool is_spared(const struct scheduler *scheduler, const struct job *job, const struct allocation *allocation)
+ * job of a namespace may preempt. With `is_favoured`, the job is assumed to have the highest priority against other namespaces. */
+static bool is_spared(const struct scheduler *scheduler, const struct job *job, bool is_favoured,
+                      const struct allocation *allocation)
 {
-	const struct owner *owner = job->owner;
+	const struct owner *owner = job->owner, *other = scheduler->jobs[allocation->job]->owner;
 	if (job->replacement != NULL && allocation->lasts)
 		return true;
-	if (owner->kind != OF_NAMESPACE)
-		return false;
-	if (scheduler->jobs[allocation->job]->owner == owner)
+	if (other == owner || (owner->kind != OF_NAMESPACE && other->kind != OF_NAMESPACE))
 		return allocation->own_priority + PREEMPTION_DISTANCE > job->priority;
-	return owner->max_priority == NAMESPACE_PRIORITY ||
-	       allocation->priority + PREEMPTION_DISTANCE > priority_against_others(owner, job->priority);
+	return !is_favoured &&
+	       (owner->max_priority == NAMESPACE_PRIORITY ||
+	        allocation->priority + PREEMPTION_DISTANCE > priority_against_others(owner, job->priority));
 }
 
-/* Whether those that have ports that are asked for could go; *priority is that of the highest of them, if it is higher. */
+/* Returns whether the job may preempt all holders of its fixed ports, and raises *priority to the highest of theirs. */
 static bool ports_could_be_had(const struct scheduler *scheduler, const struct node *node,
-                               const struct job *job, uint32_t most, uint32_t *priority)
+                               const struct job *job, bool is_favoured, uint32_t most, uint32_t *priority)
 {
 	const struct request *request = job_request(job);
 	uint32_t needed = request->free_ports;
@@ -58,7 +58,7 @@ static bool ports_could_be_had(const struct scheduler *scheduler, const struct n
 		while ((slot = port_holder(node, request->ports[i], &cursor)) != NO_SLOT) {
 			const struct allocation *holder = &scheduler->allocations[slot];
 			if (holder->id == 0 || holder->system || holder->leaving || holder->priority > most ||
-			    is_spared(scheduler, job, holder))
+			    is_spared(scheduler, job, is_favoured, holder))
 				return false;
 			*priority = holder->priority > *priority ? holder->priority : *priority;
 		}
@@ -67,15 +67,16 @@ static bool ports_could_be_had(const struct scheduler *scheduler, const struct n
 	return request->free_ports == 0 || needed <= node->ports_free;
 }
 
-/* The priority up to which allocations would have to go; 0: not possible, or nobody has to. */
-static uint32_t price(const struct scheduler *scheduler, const struct job *job, uint32_t slot)
+/* Returns the highest priority that the job would have to preempt on the node, or 0 if that is impossible or unnecessary. */
+static uint32_t price_if(const struct scheduler *scheduler, const struct job *job, bool is_favoured, uint32_t slot)
 {
 	const struct node *node = scheduler->nodes[slot];
 	const struct request *request = job_request(job);
-	uint32_t price = 0, most = job->priority > PREEMPTION_DISTANCE ? job->priority - PREEMPTION_DISTANCE : 0;
+	uint32_t priority = is_favoured ? JOB_PRIORITY_MAX : job->priority;
+	uint32_t price = 0, most = priority > PREEMPTION_DISTANCE ? priority - PREEMPTION_DISTANCE : 0;
 	if (job->owner->kind == OF_PERSON || !node_is_usable(node) || node->level_count == 0 || node->levels[0].priority > most)
 		return 0;
-	if (quota(scheduler, job, slot) == 0 || !ports_could_be_had(scheduler, node, job, most, &price))
+	if (quota(scheduler, job, slot) == 0 || !ports_could_be_had(scheduler, node, job, is_favoured, most, &price))
 		return 0;
 	struct room short_of = shortage(node, request);
 	struct amounts supply = resources_supply(node, request, SUPPLY_AFTER_VICTIMS);
@@ -85,11 +86,11 @@ static uint32_t price(const struct scheduler *scheduler, const struct job *job, 
 			return 0;
 		short_of.cpu -= level->cpu;
 		short_of.memory -= level->memory;
-		bool may_spare = job->replacement != NULL || job->owner->kind == OF_NAMESPACE;
+		bool may_spare = job->replacement != NULL || job->owner->kind == OF_NAMESPACE || is_favoured;
 		uint32_t at = supply.count > 0 || may_spare ? level->first : NO_SLOT;
 		for (; at != NO_SLOT; at = scheduler->allocations[at].next) {
 			const struct allocation *allocation = &scheduler->allocations[at];
-			bool stays = is_spared(scheduler, job, allocation);
+			bool stays = is_spared(scheduler, job, is_favoured, allocation);
 			short_of.cpu += stays ? allocation->cpu : 0;
 			short_of.memory += stays ? allocation->memory : 0;
 			supply_add(&supply, allocation, !stays);
@@ -99,6 +100,22 @@ static uint32_t price(const struct scheduler *scheduler, const struct job *job, 
 	return is_enough(short_of, &supply, request) ? price : 0;
 }
 
+static uint32_t price(const struct scheduler *scheduler, const struct job *job, uint32_t slot)
+{
+	return price_if(scheduler, job, false, slot);
+}
+
+bool preemption_lacks_priority(const struct scheduler *scheduler, const struct job *job)
+{
+	const uint64_t *bits = job->shape->class->bits;
+	uint32_t end = job_is_whole(job) || HASH_COUNT(scheduler->owners) == 1 ? 0 : scheduler->slot_count;
+	for (uint32_t slot = bits_next(bits, 0, end); slot < end; slot = bits_next(bits, slot + 1, end)) {
+		if (price_if(scheduler, job, true, slot) > 0 && price(scheduler, job, slot) == 0)
+			return true;
+	}
+	return false;
+}
+
 bool preemption_could_help(const struct scheduler *scheduler, const struct job *job, uint32_t slot)
 {
 	return price(scheduler, job, slot) > 0;
@@ -106,7 +123,7 @@ bool preemption_could_help(const struct scheduler *scheduler, const struct job *
 
 /* --- the victims of a node ------------------------------------------------------------------------------------------ */
 
-/* The first may stay rather than those behind it: the highest priority, then the smallest, so that few have to go. */
+/* Victims that come first are spared first. They have the highest priority, and then the smallest size, so that few stop. */
 static int compare(const void *left, const void *right)
 {
 	const struct victim *one = left, *other = right;
@@ -138,7 +155,8 @@ static bool has_port_of(const struct allocation *allocation, const struct reques
 	return false;
 }
 
-/* All up to that priority go, then one after the other stays that may. Returns how many go; the caller frees them. */
+/* Takes all allocations up to that priority, and then spares each one whose room the job does not need. Returns the number
+ * of victims, which the caller frees. */
 static size_t victims_choose(const struct scheduler *scheduler, const struct job *job, uint32_t slot, uint32_t up_to,
                              struct victim **ret_victims)
 {
@@ -152,7 +170,7 @@ static size_t victims_choose(const struct scheduler *scheduler, const struct job
 		uint32_t at = node->levels[i].first;
 		for (; at != NO_SLOT; at = scheduler->allocations[at].next) {
 			const struct allocation *allocation = &scheduler->allocations[at];
-			if (is_spared(scheduler, job, allocation))
+			if (is_spared(scheduler, job, false, allocation))
 				continue;
 			mem_grow(victims, capacity, count + 1);
 			victims[count++] = (struct victim){at, allocation->priority, allocation->own_priority,
@@ -184,7 +202,7 @@ static size_t victims_choose(const struct scheduler *scheduler, const struct job
 
 struct bargain {
 	uint32_t price;
-	uint32_t slots[SAMPLE_VICTIMS]; /* that have it */
+	uint32_t slots[SAMPLE_VICTIMS]; /* These nodes have that price. */
 	uint32_t count;
 };
 
@@ -208,7 +226,7 @@ static bool anybody_could_go(const struct scheduler *scheduler, const struct job
 	return false;
 }
 
-/* They are told; the placement waits for them. */
+/* Marks the victims as leaving, and returns a placement that waits until they have ended. */
 static uint32_t evict(struct scheduler *scheduler, struct job *job, uint32_t task, uint32_t slot,
                       const struct victim *victims, size_t count)
 {
@@ -243,7 +261,7 @@ static uint32_t evict(struct scheduler *scheduler, struct job *job, uint32_t tas
 	return placement;
 }
 
-/* The fewest victims, among the nodes where the highest of them is the lowest. */
+/* Preempts on the node that needs the fewest victims, among the nodes with the lowest price. */
 static uint32_t strike(struct scheduler *scheduler, struct job *job, uint32_t task, const struct bargain *bargain)
 {
 	struct victim *best = NULL, *victims;
