@@ -207,7 +207,7 @@ static int find_all(struct look *look)
 	msec quiet = machine_settings(node->machine)->problem_quiet;
 	msec since = node_time(node) > quiet ? node_time(node) - quiet : 0;
 	cluster_find_problems(node, is_awaited, &look->found);
-	calls_find_problems(node, &look->found);
+	calls_find_problems(node, job_awaits_quota, &look->found);
 	tokens_find_problems(node, &look->found);
 	find_not_isolated(node, &look->found);
 	int code = jobs_find_problems(node, since, &look->found);

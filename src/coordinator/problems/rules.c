@@ -135,11 +135,23 @@ static void rule_rollout(struct problem_list *list, const struct job_facts *job)
 		               job->id, job->id, job->way_back);
 }
 
+/* A quota that is reached works as intended, so it is only a warning. */
+static void rule_quota(struct problem_list *list, const struct job_facts *job)
+{
+	struct problem *problem = problem_add(list, PROBLEM_JOB_WAITING, job->name, "%u task%s cannot start: %s",
+	                                      job->unplaced, plural(job->unplaced),
+	                                      in_one_line(list, job->why_unplaced));
+	problem->job = job->id;
+	problem_remedy(list, problem, "Stop other work of the namespace, or ask an administrator for a higher quota.");
+}
+
 /* Some tasks are expected to be missing during a rollout, but a service that has none is down. */
 void rule_job(struct problem_list *list, const struct job_facts *job)
 {
 	rule_rollout(list, job);
-	if (job->waiting_calls > 1)
+	if (job->is_over_quota && job->unplaced > 0)
+		rule_quota(list, job);
+	else if (job->waiting_calls > 1)
 		problem_add(list, PROBLEM_JOB_UNPLACEABLE, job->name,
 		            "%" PRIu64 " calls wait, and job %" PRIu64 " cannot start: %s", job->waiting_calls, job->id,
 		            in_one_line(list, job->why_unplaced))

@@ -53,6 +53,7 @@ struct job_facts {
 	struct slice why_unhealthy; /* for each task whose check fails, "; " and the cause */
 	uint32_t unplaced;          /* tasks that wait for a node or a volume, and not for the delay after a failure */
 	struct slice why_unplaced;
+	bool is_over_quota;     /* The unplaced tasks wait for the quota of their namespace. */
 	uint64_t waiting_calls; /* if it runs a step: the calls of that process that wait, including its own */
 	enum { ROLLING_NOT, ROLLING_ON, ROLLING_PAUSED, ROLLING_FAILED, ROLLING_REVERTED } rolling;
 	struct slice why_rollout_failed;

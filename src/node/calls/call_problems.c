@@ -16,6 +16,7 @@ struct group {
 
 struct search {
 	struct node *node;
+	bool (*awaits_quota)(const struct node *node, const struct job *job);
 	struct problem_list *list;
 	struct group *groups[HELD_FAILING + 1]; /* by name */
 	struct buffer why;
@@ -61,13 +62,15 @@ static struct slice name_of(const struct call *call)
 	return call->process->duty == DUTY_CALL ? call->process->name : call->owner->workflow->name;
 }
 
-/* If the successor cannot start, that is a problem of its job. */
-static bool awaits_replacement(const struct node *node, const struct call *call)
+/* A worker that is being replaced, or that waits for a quota, is a problem of its job if it does not start. */
+static bool awaits_its_job(const struct search *search, const struct call *call)
 {
+	const struct node *node = search->node;
 	const struct build *build = call_build(node->machine, call);
 	const struct job *child = build != NULL ? build_child_job(node->machine, build) : NULL;
 	return child != NULL && child->count > 0 &&
-	       catalog_task_stopped_with(node->catalog, child->id, 0, WORKER_EXIT_REPLACE) == 1;
+	       (search->awaits_quota(node, child) ||
+	        catalog_task_stopped_with(node->catalog, child->id, 0, WORKER_EXIT_REPLACE) == 1);
 }
 
 static void take_unserved(void *context, uint64_t instance, uint32_t ref, size_t count)
@@ -85,7 +88,7 @@ static void take_unserved(void *context, uint64_t instance, uint32_t ref, size_t
 	else
 		calls.how = HELD_NO_PLACE;
 	calls.why = buffer_slice(&search->why);
-	if (calls.how != HELD_NO_WORKER || !awaits_replacement(search->node, call))
+	if (calls.how != HELD_NO_WORKER || !awaits_its_job(search, call))
 		count_calls(search, call, calls);
 }
 
@@ -157,9 +160,11 @@ static void find_failing_processes(const struct node *node, struct problem_list 
 	}
 }
 
-void calls_find_problems(struct node *node, struct problem_list *list)
+void calls_find_problems(struct node *node, bool (*awaits_quota)(const struct node *node, const struct job *job),
+                         struct problem_list *list)
 {
-	struct search search = {.node = node, .list = list, .now = node->host->clock.now(node->context)};
+	struct search search = {
+		.node = node, .awaits_quota = awaits_quota, .list = list, .now = node->host->clock.now(node->context)};
 	msec patience_from = search.now - machine_settings(node->machine)->problem_quiet;
 	backlog_count(node);
 	dispatch_each_unserved(node->calls->dispatch, patience_from, take_unserved, &search);

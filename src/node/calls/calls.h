@@ -59,7 +59,8 @@ int node_calls_accept(struct node *node, const struct call *call, struct slice v
 void node_calls_recorded(struct node *node, const Log__Entry *command);
 
 /* call_problems.c, on the leader */
-void calls_find_problems(struct node *node, struct problem_list *list);
+void calls_find_problems(struct node *node, bool (*awaits_quota)(const struct node *node, const struct job *job),
+                         struct problem_list *list);
 
 /* calls_status.c */
 const struct dispatch *calls_dispatcher(const struct node *node); /* for metrics */

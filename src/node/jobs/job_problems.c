@@ -284,6 +284,7 @@ static int look_at_service(const struct node *node, const struct job *job, struc
 		facts.unplaced = why.size != 0;
 	}
 	facts.why_unplaced = buffer_slice(&why);
+	facts.is_over_quota = job_awaits_quota(node, job);
 	explain_checks(node, job, facts.none_serves && facts.healthy + facts.unplaced >= facts.desired, &checks);
 	facts.why_unhealthy = buffer_slice(&checks);
 	verdicts_describe(node, job, &facts);

@@ -110,6 +110,7 @@ int plan_refuse_misfit(const struct node *node, const struct job_settings *setti
 /* quotas.c. Only the leader knows these. The second appends each person with unfinished jobs, and a NUL after each. */
 struct quota quotas_used_by(const struct node *node, struct slice owner);
 void quotas_list_people(const struct node *node, struct buffer *out);
+bool job_awaits_quota(const struct node *node, const struct job *job);
 void plan_warn_of_misfits(const struct node *node, const struct registration *registration, struct buffer *out);
 /* Prints, as JSON, why tasks of a job are waiting. */
 void plan_explain(const struct node *node, uint64_t id, struct buffer *out);

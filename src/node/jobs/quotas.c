@@ -26,6 +26,11 @@ void quotas_effect(struct node *node, const struct effect *effect)
 		quotas_tell(node);
 }
 
+bool job_awaits_quota(const struct node *node, const struct job *job)
+{
+	return node->placing->leading && scheduler_is_over_quota(node->placing->scheduler, job->id);
+}
+
 struct quota quotas_used_by(const struct node *node, struct slice owner)
 {
 	return node->placing->leading ? scheduler_used_by(node->placing->scheduler, owner) : (struct quota){0};

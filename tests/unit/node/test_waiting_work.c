@@ -123,7 +123,7 @@ static const struct named_metrics *waits_of(const char *process)
 static const char *cause_of(enum problem_kind kind, const char *subject)
 {
 	struct problem_list list = {0};
-	calls_find_problems(fixture.node, &list);
+	calls_find_problems(fixture.node, job_awaits_quota, &list);
 	assert_int_equal(jobs_find_problems(fixture.node, 0, &list), 0);
 	const struct problem *problem = problem_find(&list, kind, slice_of(subject));
 	buffer_clear(&text);
