@@ -128,6 +128,7 @@ bool host_close_dns_of(struct host *host, const char *namespace); /* false: it m
 uint64_t host_cleaned_until(void *context);
 bool host_clean_namespace(void *context, const char *name, uint64_t stamp);
 void host_close_removal(struct host *host);
+void host_remove_shared_memory(const struct host *host); /* It does nothing while the node has a task. */
 
 /* host_http.c */
 int host_open_http(struct host *host, uint64_t node_id, struct error *error);

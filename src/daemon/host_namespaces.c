@@ -114,6 +114,17 @@ void host_close_removal(struct host *host)
 	host->removal = nullptr;
 }
 
+/* Nothing else would free this memory before a reboot, and a later node with the same data directory would inherit it. */
+void host_remove_shared_memory(const struct host *host)
+{
+	const char *path = host->isolation.shm_parent.data;
+	struct stat status;
+	struct error error;
+	if (host->allocations != nullptr && allocations_running(host->allocations) == 0 && lstat(path, &status) == 0 &&
+	    S_ISDIR(status.st_mode) && status.st_uid == geteuid() && volume_remove(path, &error) != 0)
+		log_write(LOG_WARNING, "namespaces", "%s", error.text);
+}
+
 static void begin(struct host *host, const char *name, uint64_t stamp)
 {
 	const struct isolation_policy *policy = &host->isolation;

@@ -167,6 +167,7 @@ static int open_allocations(struct host *host, struct node_config *node, struct 
 	mem_free(socket);
 	mem_free(volumes);
 	free(root);
+	host_remove_shared_memory(host);
 	if (code == 0)
 		code = desk_create(host->loop, host->allocations, host_answer, host, &host->desk, error);
 	if (code == 0)
@@ -322,6 +323,7 @@ void host_close(struct host *host)
 	host->guests = NULL;
 	desk_destroy(host->desk);
 	volume_service_destroy(host->volumes);
+	host_remove_shared_memory(host);
 	allocations_destroy(host->allocations); /* first: it cancels its transfers */
 	images_destroy(host->isolation.images);
 	arena_finish(&host->isolation_arena);

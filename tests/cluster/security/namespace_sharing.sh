@@ -106,9 +106,34 @@ of default quota delete namespace:staging
 until_true "without it, the job preempts its own namespace" is staging "SELECT running FROM job WHERE name = 'tests'" 3
 database="SELECT count(*) FROM allocation WHERE id = 1 AND state = 'running' AND NOT stopping"
 same "but not default" "$(value default "$database")" 1
+has "the reason names the cap" "$(of staging job status tests)" 'capped at 50 until an administrator runs `quota set namespace:staging --max-priority N`'
 of default quota set namespace:staging --max-priority 60
 until_true "unless the administrator allows it" is default "$database" 0
 of staging job stop tests >/dev/null
+
+# ---- Fixed ports ----
+gate() { echo "job gate { type = service  ports = {http: 7411}  exec = [\"sleep\", \"600\"]  stop_grace = 0s
+	update = {min_healthy: 0s, drain: 0s}  ${1:-} }"; }
+runs() { is "$1" "SELECT count(*) FROM allocation AS a JOIN job AS j ON j.id = a.job WHERE name = '$2' AND a.state = 'running'" 1; }
+has_ended() { is "$1" "SELECT count(*) FROM job WHERE name = '$2' AND finished_ms IS NULL" 0; }
+run default "$(gate)" >out || fail "the job is refused: $(cat out)"
+until_true "default has a fixed port" runs default gate
+run staging "$(gate)" >out || fail "a job that may get the port on another node is refused: $(cat out)"
+of default job restart gate --wait >out || fail "a restart loses the port: $(cat out)"
+of default job stop gate >/dev/null
+until_true "a stop frees it" runs staging gate
+of default job start gate >/dev/null
+until_true "the reason says how to get it back" eval 'of default job status gate | grep -q "needs a .priority. 10 above that work\.$"'
+run default "$(gate 'priority = 60')" >out || fail "the job is refused: $(cat out)"
+until_true "and that works" runs default gate
+
+# ---- Problems ----
+of default setting set problem_after 1s >out || fail "the setting is refused: $(cat out)"
+of default quota set namespace:third --cpu 0.1
+run third 'job api { type = service  count = 2  cpu = 0.1  exec = ["sleep", "600"]  stop_grace = 0s }' >out
+until_true "a quota that is reached is a problem" is third "SELECT count(*) FROM problem WHERE cause LIKE '%quota%'" 1
+same "but only a warning of the namespace" "$(value third "SELECT kind, severity, subject FROM problem")" "job_waiting warning api"
+of third job stop api >/dev/null
 
 # ---- Hosts ----
 site() { echo "job site { type = service  ports = [\"http\"]  exec = [\"sleep\", \"600\"]  stop_grace = 0s
@@ -116,9 +141,26 @@ site() { echo "job site { type = service  ports = [\"http\"]  exec = [\"sleep\",
 mkdir shop && site shop.test >shop/site.flow
 of default apply --project shop shop >out || fail "the project is refused: $(cat out)"
 of default job stop site >/dev/null
-until_true "the project stops" is default "SELECT count(*) FROM job WHERE name = 'site' AND finished_ms IS NULL" 0
+until_true "the project stops" has_ended default site
 has "a stopped project keeps its host" "$(run staging "$(site '*.test')")" "overlaps a route of another namespace"
 site new.test >shop/site.flow
 of default apply --project shop shop >out || fail "the project does not start again: $(cat out)"
 run staging "$(site shop.test)" >out || fail "a host that the project has given up stays taken: $(cat out)"
+of staging job stop site >/dev/null
+until_true "a job without a project stops" has_ended staging site
+has "it keeps its host too" "$(run other "$(site shop.test)")" "overlaps a route of another namespace"
+of staging job start site >out || fail "it does not start again: $(cat out)"
+run staging "$(site moved.test)" >out || fail "its new host is refused: $(cat out)"
+run other "$(site shop.test)" >out || fail "its old host stays taken: $(cat out)"
+has "a revert cannot take the host back" "$(of staging job revert site 1)" "overlaps a route of another namespace"
+of default project remove shop >out || fail "the project is not removed: $(cat out)"
+until_true "a job that its project has removed frees its host" eval 'run other "$(site new.test)" >out'
+
+# ---- Shared memory ----
+shared=$(echo /dev/shm/clusterd-*/staging/"$mark")
+[ -e "$shared" ] || fail "the namespace's /dev/shm is missing"
+for job in default:db default:gate staging:db staging:gate staging:site other:site; do of "${job%:*}" job stop "${job#*:}" >/dev/null; done
+until_true "all jobs end" is '' "SELECT count(*) FROM job WHERE finished_ms IS NULL" 0
+stop_node
+same "a node that stops without tasks leaves nothing in /dev/shm" "$(ls -d "${shared%/staging/*}" 2>/dev/null)" ""
 finish
