@@ -1,9 +1,9 @@
 #!/bin/bash
 # Previews are created, used and deleted under one name, beside a namespace whose name begins with theirs. Each of them starts
 # with nothing, and none leaves rows, files or memory behind. Everything of a preview contains the word "marker".
-#   namespace_delete.sh CLUSTERD CLUSTERCTL [PREVIEWS]
+#   namespace_delete.sh CLUSTERD CLUSTERCTL [PREVIEWS HEAP_PROBE]
 # shellcheck disable=SC2016,SC2034,SC2154 # commands for the tasks; variables of the sourced file
-CLUSTERD=$1 CLUSTERCTL=$2 previews=${3:-3}
+CLUSTERD=$1 CLUSTERCTL=$2 previews=${3:-3} probe=${4:-}
 # shellcheck source=/dev/null
 . "$(dirname "$0")/../lib/node.sh"
 cd "$work" && chmod 755 . && mkdir shop app || exit 1
@@ -14,8 +14,10 @@ must() { of "$@" >out || fail "$*: $(cat out)"; }
 value() { of "$1" sql "$2" | tail -n +2 | xargs; }
 is() { [ "$(value "$1" "$2")" = "$3" ]; }
 http() { curl -s -X "$1" -H "Authorization: Bearer $(cat "$data/token")" "$url/v1/namespaces/$2"; }
+mkfifo heap
+printf '#!/bin/sh\nHEAP_PROBE=%q LD_PRELOAD=%q exec %q "$@"\n' "$work/heap" "$probe" "$CLUSTERD" >probed && chmod +x probed
 # The option makes the allocator overwrite what is freed, so that a stale pointer to a definition fails.
-GLIBC_TUNABLES=glibc.malloc.perturb=165 start_node --http 127.0.0.1:0 --program-kept 1s --offer-cpus 8
+CLUSTERD=$work/probed GLIBC_TUNABLES=glibc.malloc.perturb=165 start_node --http 127.0.0.1:0 --program-kept 1s --offer-cpus 8
 url=$(head -n 1 "$data/http-endpoint")
 
 cat >app/app.py <<'END'
@@ -80,7 +82,8 @@ remains() {
 # The log, the free pages of the catalog and the automatic snapshots are replaced later.
 files() { (cd "$data" && find . -name '*pr~*' -o -name pr -o -name '*.pr' && grep -rlsE 'marker|pr~' . | grep -vE '^./(log/|catalog.db|backups/)'); }
 nothing() { [ -z "$("$1" | tee found.log)" ]; }
-memory() { awk '$1 == "RssAnon:" { print $2 }' "/proc/$node/status"; }
+# Prints the KiB of the heap that are in use. It takes the least of several samples, because a checkpoint briefly needs more.
+memory() { [ -z "$probe" ] || for _ in {1..10}; do timeout 60 head -n 1 heap && sleep 0.2; done | sort -n | head -n 1; }
 count_rows() { python3 -c 'import sqlite3, sys; print(sum(line.startswith("INSERT") and not line.startswith(("INSERT INTO \"audit", "INSERT INTO \"kv_change"))
 	for line in sqlite3.connect(f"file:{sys.argv[1]}?mode=ro", uri=True).iterdump()))' "$data/catalog.db"; }
 
@@ -126,14 +129,14 @@ for ((i = 1; i <= previews; i++)); do
 	must default namespace delete pr --yes
 	[ "$i" != $(((previews + 1) / 2)) ] || half=$(memory) half_rows=$(count_rows) half_files=$(find /proc/"$node"/fd | wc -l)
 done
-echo "after half and all of $previews previews: $half and $(memory) KiB, $half_rows and $(count_rows) rows," \
+echo "after half and all of $previews previews: ${probe:+$half and $(memory) KiB, }$half_rows and $(count_rows) rows," \
 	"$half_files and $(find /proc/"$node"/fd | wc -l) descriptors"
 patience=5 until_true "no table has anything of them" nothing remains
 patience=10 until_true "and no file has" nothing files
 metrics() { curl -s -H "Authorization: Bearer $(cat "$data/token")" "$url/metrics" | grep 'pr~\|"pr"'; }
 until_true "nor have the metrics, after the next sample of usage" nothing metrics
 same "another namespace keeps all that it has" "$(neighbour) $(of pr-2 exec db -- cat data/rows)" "$before neighbour"
-[ "$previews" -lt 100 ] || same "memory does not grow" $(($(memory) - half < 2048)) 1
+[ -z "$probe" ] || same "memory does not grow" $((half > 0 && $(memory) - half < 1024)) 1
 
 # ---- More rows than one command deletes ----
 echo 'process Nobody() -> () {} workflow Waits() -> () { Nobody() }' >many.flow
