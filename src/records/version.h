@@ -236,7 +236,7 @@ enum {
 	FEATURE_FAILED_TYPES = 13, /* A failure handler gets the types of the failed instance's arguments. */
 	FEATURE_TEAM_QUOTAS = 13,  /* A namespace can have a quota. */
 	FEATURE_TEAM_LIMITS = 13,  /* Secrets, sessions, limits of queues and revocations count for each namespace. */
-	FEATURE_KEPT_HOSTS = 13,   /* A stopped project keeps the hosts of its routes from other namespaces. */
+	FEATURE_KEPT_HOSTS = 13,   /* A stopped job keeps the hosts of its routes from other namespaces. */
 	FEATURE_FULL_DELETE = 13,  /* Deleting a namespace removes all that it has, and frees its name. */
 };
 
