@@ -1,14 +1,16 @@
-/* Starts workflows and sends signals for the messages of the Command topic. Each request carries an idempotency key, so
+/* Starts, signals and cancels workflows for the messages of the Command topic. Each request carries an idempotency key, so
  * a message that is consumed again after a takeover has no second effect. */
 #include "bridge.h"
 
 #include <clusterd_workflows.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum { START, ARGUMENTS, SIGNAL, INSTANCE, KEY, VALUE, ID, MEMBERS };
-static const char *const names[] = {"start", "arguments", "signal", "instance", "key", "value", "id", NULL};
+/* Each command comes before the members that only it takes. */
+enum { START, ARGUMENTS, LABELS, PRIORITY, SIGNAL, INSTANCE, KEY, VALUE, CANCEL, ID, MEMBERS };
+static const char *const names[] = {"start", "arguments", "labels", "priority", "signal", "instance", "key", "value", "cancel", "id", NULL};
 
 #define ID_MAX_BYTES 200    /* leaves room for a prefix in an idempotency key */
 #define NAME_MAX_BYTES 2048 /* above the cluster's limits, and far below the size of a request */
@@ -78,18 +80,35 @@ static bool take_version(char *name, uint64_t *version)
 	return value_integer((struct slice){at, strlen(at)}, version) && *version >= 1 && *version <= UINT32_MAX;
 }
 
+/* An absent priority is 0. The cluster checks the range. */
+static bool read_priority(struct slice value, int *ret_priority)
+{
+	bool is_negative = value.size != 0 && value.data[0] == '-';
+	uint64_t size = 0;
+	if (value.size != 0 && !value_integer((struct slice){value.data + is_negative, value.size - is_negative}, &size))
+		return false;
+	size = size < INT_MAX ? size : INT_MAX;
+	*ret_priority = is_negative ? -(int)size : (int)size;
+	return true;
+}
+
 static void start_workflow(struct input *input, const struct slice *members)
 {
 	struct clusterd_start_options options = CLUSTERD_START_OPTIONS;
 	char *workflow = value_unquote(members[START]);
 	char *arguments = value_copy(members[ARGUMENTS]);
 	char *id = message_id(input, members[ID]);
+	char *labels = value_copy(members[LABELS]);
 	options.key = id;
-	if (take_version(workflow, &options.version))
+	options.labels = labels;
+	if (!read_priority(members[PRIORITY], &options.priority))
+		input_reject(input, "\"priority\" must be an integer");
+	else if (take_version(workflow, &options.version))
 		input_await(input, clusterd_workflow_start_with_begin(input->bridge->client, workflow, arguments,
 		                                                      &options, REQUEST_TIMEOUT_MS, started, input));
 	else
 		input_reject(input, "the version after @ in \"start\" must be a positive integer");
+	free(labels);
 	free(id);
 	free(arguments);
 	free(workflow);
@@ -103,7 +122,7 @@ static void instance_found(void *context, struct clusterd_reply *reply, const st
 		return;
 	rows.data = clusterd_reply_value(reply, &rows.size);
 	if (!value_integer(json_at(json_at(rows, 0), 0), &input->instance))
-		input_reject(input, "no instance has the key given in \"instance\"");
+		input_reject(input, "no instance has this key");
 }
 
 static void find_instance(struct input *input, struct slice quoted)
@@ -136,6 +155,22 @@ static void send_signal(struct input *input, const struct slice *members)
 	free(name);
 }
 
+static void cancelled(void *context, [[maybe_unused]] struct clusterd_reply *reply, const struct clusterd_error *error)
+{
+	if (input_answered(context, error))
+		applied(context);
+}
+
+static void cancel_instance(struct input *input, const struct slice *members)
+{
+	char scoped[ID_MAX_BYTES + 48];
+	char *id = message_id(input, members[ID]);
+	snprintf(scoped, sizeof scoped, "kafka-cancel:%" PRIu64 ":%s", input->instance, id);
+	input_await(input, clusterd_workflow_cancel_once_begin(input->bridge->client, input->instance, scoped,
+	                                                       REQUEST_TIMEOUT_MS, cancelled, input));
+	free(id);
+}
+
 static bool is_name(struct slice value)
 {
 	return value_is_string(value) && value.size > 2 && value.size <= NAME_MAX_BYTES;
@@ -149,23 +184,33 @@ static bool is_id(struct slice value)
 	return valid;
 }
 
+static bool has_any(const struct slice *members, int first, int last)
+{
+	return first <= last && (members[first].size != 0 || has_any(members, first + 1, last));
+}
+
+/* Returns the id or key of the instance that a signal or a cancellation is for. */
+static struct slice target_of(const struct slice *members)
+{
+	return members[members[CANCEL].size != 0 ? CANCEL : INSTANCE];
+}
+
 /* Returns what is wrong with the message, or NULL. */
 static const char *check(struct input *input, const struct slice *members)
 {
-	if ((members[START].size != 0) == (members[SIGNAL].size != 0))
-		return "a command must have either \"start\" or \"signal\"";
+	if ((members[START].size != 0) + (members[SIGNAL].size != 0) + (members[CANCEL].size != 0) != 1)
+		return "a command must have either \"start\" or \"signal\" or \"cancel\"";
 	if (members[ID].size != 0 && !is_id(members[ID]))
 		return "\"id\" must be a string of 1 to 200 bytes";
-	if (members[START].size != 0) {
-		if (members[INSTANCE].size != 0 || members[KEY].size != 0 || members[VALUE].size != 0)
-			return "a start takes only \"arguments\" and \"id\"";
+	if (members[SIGNAL].size == 0 && has_any(members, INSTANCE, VALUE))
+		return "only a signal takes \"instance\", \"key\" and \"value\"";
+	if (members[START].size != 0)
 		return is_name(members[START]) ? NULL : "\"start\" must be the name of a workflow";
-	}
-	if (members[ARGUMENTS].size != 0)
-		return "a signal takes \"value\", not \"arguments\"";
-	if (!is_name(members[INSTANCE]) && !value_integer(members[INSTANCE], &input->instance))
-		return "\"instance\" must be the number or the key of an instance";
-	return is_name(members[SIGNAL]) ? NULL : "\"signal\" must be the name of a signal";
+	if (has_any(members, ARGUMENTS, PRIORITY))
+		return "only a start takes \"arguments\", \"labels\" and \"priority\"";
+	if (!is_name(target_of(members)) && !value_integer(target_of(members), &input->instance))
+		return "\"instance\" or \"cancel\" must be the number or the key of an instance";
+	return members[CANCEL].size != 0 || is_name(members[SIGNAL]) ? NULL : "\"signal\" must be the name of a signal";
 }
 
 void command_handle(struct input *input)
@@ -184,9 +229,11 @@ void command_handle(struct input *input)
 	else if (members[START].size != 0)
 		start_workflow(input, members);
 	else if (input_has_predecessor(input))
-		input->ordered = true; /* A signal must follow the start of its instance, and earlier signals. */
-	else if (input->instance == 0 && value_is_string(members[INSTANCE]))
-		find_instance(input, members[INSTANCE]);
+		input->ordered = true; /* The command must follow the start of its instance, and earlier signals. */
+	else if (input->instance == 0 && value_is_string(target_of(members)))
+		find_instance(input, target_of(members));
+	else if (members[CANCEL].size != 0)
+		cancel_instance(input, members);
 	else
 		send_signal(input, members);
 }

@@ -24,8 +24,9 @@ struct clusterd_start_options {
 	const char *signal_key;
 	const char *signal_value;
 	uint64_t version; /* of the workflow; 0: the newest */
+	const char *labels; /* a JSON object of strings; NULL: none */
 };
-#define CLUSTERD_START_OPTIONS {sizeof(struct clusterd_start_options), NULL, 0, 0, NULL, 0, 0, NULL, NULL, NULL, 0}
+#define CLUSTERD_START_OPTIONS {sizeof(struct clusterd_start_options), NULL, 0, 0, NULL, 0, 0, NULL, NULL, NULL, 0, NULL}
 
 /* Like clusterd_workflow_start. Initialize `options` with CLUSTERD_START_OPTIONS. */
 int clusterd_workflow_start_with(struct clusterd_client *client, const char *workflow, const char *arguments,
@@ -35,6 +36,10 @@ struct clusterd_request *clusterd_workflow_start_with_begin(struct clusterd_clie
                                                             const char *arguments,
                                                             const struct clusterd_start_options *options,
                                                             int timeout_ms, clusterd_done *done, void *context);
+/* Like clusterd_workflow_cancel_begin, but a repeated request with the same `idempotency_key` has no second effect. */
+struct clusterd_request *clusterd_workflow_cancel_once_begin(struct clusterd_client *client, uint64_t instance,
+                                                             const char *idempotency_key, int timeout_ms,
+                                                             clusterd_done *done, void *context);
 /* Deletes a finished instance with its calls and history, and frees its key. CLUSTERD_ERR_CONFLICT: it has not finished. */
 int clusterd_workflow_delete(struct clusterd_client *client, uint64_t instance, int timeout_ms,
                              struct clusterd_error *error);

@@ -195,6 +195,7 @@ static void start_with_message(struct message *message, const char *workflow, co
 	start->version = options.version < UINT32_MAX ? (uint32_t)options.version : UINT32_MAX;
 	start->priority = options.priority;
 	start->queue = text(options.queue != NULL ? options.queue : "");
+	start->labels = text(options.labels != NULL ? options.labels : "");
 	start->at_ms = options.at_ms;
 	start->delay_ms = options.delay_ms;
 	start->signal = text(options.signal != NULL ? options.signal : "");
@@ -305,8 +306,16 @@ int clusterd_workflow_cancel(struct clusterd_client *client, uint64_t instance, 
 struct clusterd_request *clusterd_workflow_cancel_begin(struct clusterd_client *client, uint64_t instance,
                                                         int timeout_ms, clusterd_done *done, void *context)
 {
+	return clusterd_workflow_cancel_once_begin(client, instance, "", timeout_ms, done, context);
+}
+
+struct clusterd_request *clusterd_workflow_cancel_once_begin(struct clusterd_client *client, uint64_t instance,
+                                                             const char *idempotency_key, int timeout_ms,
+                                                             clusterd_done *done, void *context)
+{
 	struct message message;
 	cancel_message(&message, instance);
+	message.request.idempotency_key = text(idempotency_key != NULL ? idempotency_key : "");
 	return request_begin_public(client, &message.request, SLICE(""), timeout_ms, done, context);
 }
 

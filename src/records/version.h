@@ -237,6 +237,7 @@ enum {
 	FEATURE_TEAM_QUOTAS = 13,  /* A namespace can have a quota. */
 	FEATURE_TEAM_LIMITS = 13,  /* Secrets, sessions, limits of queues and revocations count for each namespace. */
 	FEATURE_KEPT_HOSTS = 13,   /* A stopped job keeps the hosts of its routes from other namespaces. */
+	FEATURE_LONE_STEPS = 13,   /* A process of a .flow file can be started by itself. */
 	FEATURE_FULL_DELETE = 13,  /* Deleting a namespace removes all that it has, and frees its name. */
 };
 

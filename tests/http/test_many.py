@@ -11,6 +11,7 @@ from harness import Node, NodeTest, succeeded, until
 
 SOURCE = """
 process Unserved() -> () {}
+process Exists(path: Text, flag: Text = "-e") -> () { exec = ["test", flag, path]  retries = 0 }
 workflow Broken(why: Text) -> () { fail why }
 workflow Waits() -> Text { signal("go") as Text }
 workflow Twice() -> Text { first = signal("go") as Text  (signal("go") as Text) after first }
@@ -253,6 +254,27 @@ class Many(NodeTest):
             shown = self.ctl("workflow", *words)
             self.assertIn("]0;title" if words[0] == "count" else "note=", shown)
             self.assertNotRegex(shown, "[\x1b\x07\u202e]")
+
+    def test_a_process_is_an_instance_by_itself(self) -> None:
+        def ended(instance: int) -> Any:
+            return self.node.get(f"/v1/instances/{instance}?wait=30s")["state"]
+
+        self.assertEqual(ended(self.begin("Exists", {"path": "/"})), "completed")
+        failed = self.begin("Exists", {"path": "/missing"})
+        self.assertEqual(ended(failed), "failed")
+        self.node.post(f"/v1/instances/{failed}/retry")
+        self.assertEqual(ended(failed), "failed")
+        self.assertEqual(ended(self.node.post(f"/v1/instances/{failed}/fork")["id"]), "failed")
+        self.assertIn("Exists", self.ctl("workflow", "show", str(failed), "--state"))
+        self.assertEqual(self.ctl("run", str(self.root / "many.flow"), "-p", "Exists", "/"), "null\n")
+        waiting = self.begin("Unserved")
+        self.node.post(f"/v1/instances/{waiting}/cancel")
+        self.assertEqual(ended(waiting), "cancelled")
+        token = self.node.post("/v1/tokens", {"name": "narrow", "role": "app", "workflows": "Ex*"})["token"]
+        refused = self.node.request(
+            "POST", "/v1/workflows/Exists/start", {"path": "/"}, {"Authorization": f"Bearer {token}"}
+        )
+        self.assertEqual((refused.status, b"starts only workflows" in refused.body), (403, True))
 
     def test_zz_every_route_was_used(self) -> None:
         routes = "countInstances bulkAction forkInstance listQueueLimits setQueueLimit deleteQueueLimit listActivity"

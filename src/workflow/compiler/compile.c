@@ -434,3 +434,20 @@ struct program *compile_workflow(struct checker *checker, const struct declared 
 {
 	return compile_program(checker, declared->definition, declared->params, declared->body, declared->syntax->name.span);
 }
+
+struct program *compile_process(struct checker *checker, const struct definition *process)
+{
+	struct draft draft;
+	draft_init(&draft, checker->unit, &checker->arena, process->name);
+	struct block_draft *block = draft_block(&draft);
+	for (uint32_t i = 0; i < process->param_count; i++)
+		draft_operand(&draft, draft_param(&draft, process->params[i].name));
+	uint32_t out = draft_channel(&draft, NO_NAME);
+	draft_term(block, TERM_CALL, out, draft_callee(&draft, process, nullptr), 0);
+	draft_close(block);
+	struct program *program = draft_program(&draft, out);
+	draft_finish(&draft);
+	set_version(program, (uint8_t)checker->version);
+	program_verify(program);
+	return program;
+}

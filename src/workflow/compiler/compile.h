@@ -9,7 +9,9 @@
 /* The program of a workflow whose unit has no errors and whose callees have been given their versions (->resolved).
  * NULL: it passes a limit, which is reported. */
 struct program *compile_workflow(struct checker *checker, const struct declared *declared);
-/* The same for any expression over the parameters of a definition. An error is reported at `span`. */
+/* Returns the program with which a process is started by itself. It calls that process once. */
+struct program *compile_process(struct checker *checker, const struct definition *process);
+/* Like compile_workflow, for any expression over the parameters of a definition. An error is reported at `span`. */
 struct program *compile_program(struct checker *checker, const struct definition *definition,
                                 struct variable *const *params, const struct core *body, struct span span);
 

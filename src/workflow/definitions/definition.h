@@ -200,7 +200,7 @@ struct definition {
 	uint32_t bound_count;
 	struct process_settings settings; /* processes */
 	struct job_settings *job;         /* jobs: workflow/jobs/job.h */
-	struct program *program;          /* workflows */
+	struct program *program;          /* The workflows and processes of .flow files have one. */
 	const bool *used_params;          /* The expression of a word has a flag for each parameter that it names. */
 	struct signal_type *signals;      /* workflows */
 	uint32_t signal_count;
@@ -236,6 +236,12 @@ static inline uint32_t definition_version(const struct definition *definition)
 static inline bool definition_is_function(const struct definition *definition)
 {
 	return definition->duties != NULL && definition->step == NULL;
+}
+
+/* An instance can run a workflow, or one process of a .flow file. */
+static inline bool definition_can_start(const struct definition *definition)
+{
+	return definition->kind == DEFINITION_WORKFLOW || definition->program != nullptr;
 }
 
 static inline const struct definition *plain_form(const struct definition *definition)

@@ -187,7 +187,7 @@ static void send_parameters(struct instance *instance, struct text *args)
 
 struct instance *instance_alloc(const struct definition *workflow, const struct instance_limits *limits)
 {
-	assert(workflow->kind == DEFINITION_WORKFLOW && workflow->program->param_count == workflow->param_count);
+	assert(workflow->program->param_count == workflow->param_count);
 	struct instance *instance = mem_zero(sizeof *instance);
 	instance->size = INSTANCE_COUNTED_SIZE;
 	instance->workflow = workflow;

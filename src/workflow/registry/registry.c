@@ -307,6 +307,8 @@ static void compile_all(struct checker *checker)
 		list_bound(checker, declared);
 		if (declared->definition->kind == DEFINITION_WORKFLOW && is_new(declared))
 			declared->definition->program = compile_workflow(checker, declared);
+		if (declared->definition->kind == DEFINITION_PROCESS && is_new(declared))
+			declared->definition->program = compile_process(checker, declared->definition);
 	}
 }
 
@@ -373,7 +375,8 @@ static void keep_unit(struct registry *registry, struct unit *take_unit, bool dr
 	registry->since = take_unit->since;
 	bool has_workflow = false;
 	for (uint32_t i = 0; i < registration->count; i++)
-		has_workflow |= registration->entries[i].definition->program != NULL;
+		has_workflow |= registration->entries[i].definition->program != NULL &&
+		                registration->entries[i].definition->kind == DEFINITION_WORKFLOW;
 	for (uint32_t i = 0; i < registration->count; i++) {
 		const struct definition *definition = registration->entries[i].definition;
 		if (!registration->entries[i].is_new)

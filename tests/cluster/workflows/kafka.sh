@@ -186,6 +186,13 @@ send SequenceRequest "{\"call\":\"$(call_for 5)\",\"output\":\"ten\"}"
 until_true "an output of the wrong type fails the attempt" assigned 5 2
 send SequenceRequest "{\"call\":\"$(call_for 5 2)\",\"output\":10}"
 until_true "and the next one completes the call" ended five "completed 10"
+send Command '{"start":"Double","arguments":{"n":6},"id":"six","labels":{"team":"a"},"priority":-7}' \
+	'{"cancel":"six","id":"c"}' '{"cancel":"six","id":"c"}' '{"cancel":"five","priority":1}' \
+	'{"start":"Collect","priority":1001}' '{"start":"Collect","priority":"high"}' '{"start":"Collect","labels":{"a":1}}'
+until_true "a cancellation follows the start of its instance" ended six cancelled
+same "a start has its priority and labels" "$(of w workflow list --label team=a -o json | grep -c '"six"') $(
+	query "SELECT priority FROM pi_instance WHERE key = 'six'")" "1 -7"
+until_true "wrong priorities and labels become dead letters" lines_in DeadLetter 12
 until_true "the bridge catches up" caught_up
 
 # Without a quorum nothing takes effect, so no offset is committed
@@ -234,7 +241,7 @@ END
 }
 until_true "the last event is published" grep -q "{\"seq\":$last," "$work/Results"
 patience=10 until_true "every event is published, in order for each instance" compare_history
-same "nothing else became a dead letter" "$(sort -u "$work/DeadLetter" | wc -l)" 8
+same "nothing else became a dead letter" "$(sort -u "$work/DeadLetter" | wc -l)" 12
 
 # Another consumer group makes the bridge read every message again
 
@@ -244,7 +251,7 @@ load w "properties=$work/properties" results=false || fail "the extension does n
 until_true "all commands are consumed again" uncommitted Command 0 "$prefix.again"
 until_true "and all results" uncommitted SequenceRequest 0 "$prefix.again"
 same "with no effect" "$(query 'SELECT max(seq) FROM pi_history')" "$last"
-same "and only the same dead letters" "$(metric w dead_letters)" 8
+same "and only the same dead letters" "$(metric w dead_letters)" 12
 
 # Retention deletes events that were not published
 

@@ -61,8 +61,7 @@ same "the next run succeeds" "$(run R 10)" '["PbISleptFor1s","PcISleptFor0s"]'
 message=$(ctl workflow start Nothing 1 2>&1)
 same "an unknown workflow: exit code" $? 1
 has "an unknown workflow is named" "$message" "there is no workflow Nothing"
-message=$(ctl workflow start Pa 1 2>&1)
-has "a process where a workflow is due" "$message" "Pa is a process"
+same "a process runs by itself" "$(run Pa 21)" '[2, 1]'
 message=$(ctl workflow start R '"x"' 2>&1)
 has "an argument of the wrong type" "$message" "Number"
 message=$(ctl workflow start R 1 2 2>&1)

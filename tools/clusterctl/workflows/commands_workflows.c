@@ -145,7 +145,7 @@ static const struct command_line commands[] = {
 	{
 		.words = "workflow start",
 		.usage = "NAME [ARG…]",
-		.summary = "start a workflow or a plain task, and print its id",
+		.summary = "start a workflow, a process or a plain task, and print its id",
 		.example = "clusterctl workflow start Ship '{\"id\": 7}' --key order-7",
 		.values_min = 1,
 		.values_max = -1,

@@ -646,7 +646,7 @@ static void read_names(const char *path, struct name_map *names)
 char *choose_workflow(struct slice json, const struct arguments *arguments)
 {
 	const char *named = flag_value(arguments, "--process");
-	const char *done = flag_given(arguments, "--dry-run") ? "" : "; its processes were registered";
+	const char *done = flag_given(arguments, "--dry-run") ? "" : "; its processes were registered, and -p runs one";
 	struct buffer list = BUFFER_EMPTY;
 	char *chosen = NULL;
 	bool main_found = false;

@@ -116,8 +116,8 @@ static void choose_workflow(struct fork *fork, struct buffer *args, struct error
 	const struct code_command start = {.name = origin->process, .value = origin->args};
 	assert(own != NULL);
 	if (fork->from == 0 || own->duties != NULL)
-		fork->workflow = operation_resolve(fork->machine, &start, DEFINITION_WORKFLOW, args, why_not_newest);
-	if (fork->workflow != NULL && (fork->from == 0 || (fork->workflow->duties != NULL &&
+		fork->workflow = operation_resolve(fork->machine, &start, own->kind, args, why_not_newest);
+	if (fork->workflow != NULL && definition_can_start(fork->workflow) && (fork->from == 0 || (fork->workflow->duties != NULL &&
 	                                                   (fork->workflow->step == NULL) == (own->step == NULL))))
 		return;
 	fork->workflow = own;

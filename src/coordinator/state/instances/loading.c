@@ -399,7 +399,7 @@ static int running_read(struct machine *machine, uint64_t id, struct running **r
 	if (code != 0)
 		return error_set(error, code, "instance %" PRIu64 " cannot be read: %s", id, catalog_error(machine->catalog));
 	const struct definition *workflow = registry_find(machine->registry, row.process, row.version);
-	if (workflow == NULL || workflow->kind != DEFINITION_WORKFLOW)
+	if (workflow == NULL || !definition_can_start(workflow))
 		return error_set(error, ERR_CORRUPT, "instance %" PRIu64 " is of %.*s@%u, which is not in the catalog", id,
 		                 SLICE_ARGS(row.process), row.version);
 	struct instance_limits limits;

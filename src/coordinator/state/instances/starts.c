@@ -411,7 +411,8 @@ static int start_new(struct machine *machine, const Log__Entry *command, uint64_
 		*ret_answer = answer_error(why.code, "%s", why.text);
 		return 0;
 	}
-	if (origin.workflow->kind != DEFINITION_WORKFLOW) {
+	if (!definition_can_start(origin.workflow) ||
+	    (origin.workflow->kind == DEFINITION_PROCESS && machine->version < FEATURE_LONE_STEPS)) {
 		*ret_answer = answer_error(ERR_INVALID, "%.*s is a %s; only a workflow can be started",
 		                           SLICE_ARGS(name), definition_kind_name(origin.workflow->kind));
 		return 0;

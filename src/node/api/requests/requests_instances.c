@@ -318,6 +318,24 @@ static bool check_stored_options(const struct request *request)
 	return false;
 }
 
+/* Starting a process by itself needs the right to call it from a new workflow, which a scope or a link does not give. */
+static bool check_startable(const struct request *request, const struct definition *definition)
+{
+	const Clusterd__Wire__Caller *caller = request->message->caller;
+	const char *name = request->message->start->process;
+	if (definition->kind == DEFINITION_WORKFLOW)
+		return true;
+	if (!definition_can_start(definition))
+		request_refuse(request, ERR_INVALID, "%s is a %s; only a workflow can be started", name,
+		               definition_kind_name(definition->kind));
+	else if (caller != nullptr && (token_role_is_scoped(caller->role) || caller->role == TOKEN_ROLE_LINK))
+		request_refuse(request, ERR_DENIED,
+		               "permission denied: %s is a process, and a scoped token or a link starts only workflows", name);
+	else
+		return request_supported(request, FEATURE_LONE_STEPS, "starting a process by itself");
+	return false;
+}
+
 void request_start(const struct request *request)
 {
 	const Clusterd__Wire__Start *body = request->message->start;
@@ -326,10 +344,7 @@ void request_start(const struct request *request)
 	                                                  body->version);
 	if (workflow == NULL)
 		request_unknown(request, "workflow", name, body->version);
-	else if (workflow->kind != DEFINITION_WORKFLOW)
-		request_refuse(request, ERR_INVALID, "%s is a %s; only a workflow can be started", body->process,
-		               definition_kind_name(workflow->kind));
-	else if (check_stored_options(request) && check_debounce_and_many(request) && check_start_options(request))
+	else if (check_startable(request, workflow) && check_stored_options(request) && check_debounce_and_many(request) && check_start_options(request))
 		(is_many(request) ? propose_starts : propose_start)(request, workflow);
 }
 
