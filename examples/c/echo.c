@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 static volatile sig_atomic_t stopped;
 
@@ -35,18 +36,25 @@ static void serve(struct clusterd_client *client, const char *name)
 	struct clusterd_service_options options = CLUSTERD_SERVICE_OPTIONS;
 	struct clusterd_service *service;
 	struct clusterd_error error;
-	char *address;
-	if (clusterd_reachable_address(client, &address, 30000, &error) != 0)
+	char *address, *public_host;
+	if (clusterd_reachable_find(client, &address, &public_host, NULL, 30000, &error) != 0)
 		errx(1, "%s", error.text);
 	options.listen = address;
+	options.advertise = public_host;
+	options.keeper = true; /* Several of these programs can serve one name. */
 	options.topic = name;
 	options.called = called;
 	options.told = told;
 	if (clusterd_service_announce(client, &options, &service, &error) != 0)
 		errx(1, "%s", error.text);
 	clusterd_free(address);
+	clusterd_free(public_host);
 	while (!stopped) /* a signal between this look and the wait is seen within a second */
 		clusterd_client_poll(client, 1000);
+	if (clusterd_service_stop(service, 3000, &error) != 0)
+		warnx("%s", error.text);
+	for (time_t end = time(NULL) + 5; clusterd_service_is_busy(service) && time(NULL) < end;)
+		clusterd_client_poll(client, 100);
 	clusterd_service_destroy(service);
 }
 

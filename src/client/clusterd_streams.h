@@ -47,7 +47,7 @@ struct clusterd_publisher_options {
 	uint32_t partition;    /* which of … */
 	uint32_t partitions;   /* … so many parts; 0: it is not divided */
 	bool unlisted;         /* the cluster is not told: subscribers have to know the address */
-	uint64_t allocation;   /* of a job, in which this process runs; 0: none */
+	uint64_t allocation;   /* the task that publishes. 0: that in CLUSTERD_ALLOCATION, if the cluster has it */
 	const char *listen;    /* HOST:PORT, port 0: a free one. NULL: "127.0.0.1:0" */
 	const char *advertise; /* HOST or HOST:PORT, as subscribers reach it. NULL: as it listens */
 	int slow;              /* enum clusterd_slow */
@@ -55,20 +55,29 @@ struct clusterd_publisher_options {
 	size_t kept_size;      /* bytes that are kept though all have them, for who comes back or asks for earlier epochs. 0: none */
 	uint32_t subscribers_max; /* 0: 1000 */
 	uint64_t life;         /* 0: epochs begin anew with this publisher. Else a number that names the run of epochs: who continues it
-	                          says the same one, and subscribers go on behind the last epoch that they have seen */
+	                          says the same one, and subscribers go on behind the last epoch that they have seen. They have missed the
+	                          epochs before this publisher's lowest one, unless it first advances to an earlier epoch. A collection
+	                          ignores this option */
 	clusterd_publisher_told *told; /* may be NULL */
 	void *context;
 	bool drop_unreachable; /* drop a subscriber once its session has expired and its machine does not answer, without waiting for TCP
 	                          to give up. It misses messages if it returns. Not with `unlisted` */
+	uint64_t flags;        /* 0 or CLUSTERD_WHOLE_EPOCHS */
 };
+/* The program sends each epoch at once, and limits its size. With DROP and DISCONNECT, an epoch then counts like one large message. */
+#define CLUSTERD_WHOLE_EPOCHS 1u
 #define CLUSTERD_PUBLISHER_OPTIONS \
-	{sizeof(struct clusterd_publisher_options), NULL, NULL, 0, 0, false, 0, NULL, NULL, 0, 0, 0, 0, 0, NULL, NULL, false}
+	{sizeof(struct clusterd_publisher_options), NULL, NULL, 0, 0, false, 0, NULL, NULL, 0, 0, 0, 0, 0, NULL, NULL, false, 0}
 
 struct clusterd_publisher;
 
 /* A value for the option `listen` of a publisher or service that other machines can reach: the address of a node on this machine, with
  * a free port. It is for clusterd_free. Blocks. CLUSTERD_ERR_IO: all of the client's nodes are on other machines or networks. */
 int clusterd_reachable_address(struct clusterd_client *client, char **ret_listen, int timeout_ms, struct clusterd_error *error);
+/* The same, but it also works behind NAT. The values for `listen` and `advertise` are for clusterd_free, and the second may be NULL.
+ * `ret_warning` gets NULL, or a constant text that says why other machines cannot connect all the same. */
+int clusterd_reachable_find(struct clusterd_client *client, char **ret_listen, char **ret_advertise, const char **ret_warning,
+                            int timeout_ms, struct clusterd_error *error);
 
 /* Listens, and publishes. CLUSTERD_ERR_INVALID, CLUSTERD_ERR_LIMIT; CLUSTERD_ERR_IO: it cannot listen there; CLUSTERD_ERR_DENIED: it
  * would listen to other machines, is unlisted, and the client has no token. */
@@ -98,6 +107,8 @@ int clusterd_publisher_flush(struct clusterd_publisher *publisher, int timeout_m
 int clusterd_publisher_finish(struct clusterd_publisher *publisher, int timeout_ms, struct clusterd_error *error);
 /* How many subscribers were dropped so far because their machines stopped answering. `told` is called when it grows. */
 uint64_t clusterd_publisher_unreachable(const struct clusterd_publisher *publisher);
+/* Blocks to ask whether another publisher has taken the name, of which `told` may not have heard yet. false also without an answer. */
+bool clusterd_publisher_is_replaced(struct clusterd_publisher *publisher, int timeout_ms);
 /* Gives its name back permanently, and blocks until another one can publish it; its subscribers stay until one does. After an error
  * (CLUSTERD_ERR_TIMEOUT) the name may be taken for ten more seconds in which the cluster has a leader. */
 int clusterd_publisher_withdraw(struct clusterd_publisher *publisher, int timeout_ms, struct clusterd_error *error);
@@ -109,8 +120,10 @@ struct clusterd_publisher_figures {
 	size_t waits;       /* bytes, for the subscriber for which most waits */
 	uint64_t dropped;   /* times that one had to miss something */
 	uint64_t disconnected; /* because they were slow */
+	uint64_t admitted;  /* subscribers so far, including those that have left, such as readers of a state */
+	size_t absent;      /* subscribers that were waiting for the topic, and have not connected within 5 s */
 };
-#define CLUSTERD_PUBLISHER_FIGURES {sizeof(struct clusterd_publisher_figures), 0, 0, 0, 0, 0}
+#define CLUSTERD_PUBLISHER_FIGURES {sizeof(struct clusterd_publisher_figures), 0, 0, 0, 0, 0, 0, 0}
 void clusterd_publisher_figures(const struct clusterd_publisher *publisher, struct clusterd_publisher_figures *figures);
 
 /* A message; or an item of a collection, `count` more of it (or less). */
@@ -167,10 +180,13 @@ struct clusterd_subscriber_options {
 	clusterd_subscriber_told *told; /* may be NULL */
 	void *context;
 	uint64_t life;         /* `from` counts the epochs of this clusterd_subscriber_life. Any other publisher is reported as RESTARTED,
-	                          and read from its first epoch. With 0, `from` applies to whichever publisher is found. */
+	                          and read from its first epoch. A `from` above 0 requires it. */
+	/* May be NULL. It is called when the state of a part, which RESET has announced, has arrived in full. */
+	void (*state_complete)(void *context, uint32_t part);
 };
 #define CLUSTERD_SUBSCRIBER_OPTIONS \
-	{sizeof(struct clusterd_subscriber_options), NULL, NULL, NULL, false, 0, false, false, CLUSTERD_FROM_NOW, 0, NULL, NULL, NULL, 0}
+	{sizeof(struct clusterd_subscriber_options), NULL, NULL, NULL, false, 0, false, false, CLUSTERD_FROM_NOW, \
+	 0, NULL, NULL, NULL, 0, NULL}
 
 struct clusterd_subscriber;
 
@@ -186,7 +202,8 @@ uint64_t clusterd_subscriber_frontier(const struct clusterd_subscriber *subscrib
 uint64_t clusterd_subscriber_life(const struct clusterd_subscriber *subscriber, uint32_t part);
 /* 0 if each part has ended, or is connected to the publisher that the cluster lists and whose machine answers. Otherwise what the
  * subscriber has may be out of date. CLUSTERD_ERR_EXPIRED: a publisher is gone without ending its part, so messages may be missing;
- * CLUSTERD_ERR_NOT_FOUND: a part has had no publisher since the subscription began; CLUSTERD_ERR_CLOSED: any other reason.
+ * CLUSTERD_ERR_NOT_FOUND: a part has had no publisher since the subscription began; CLUSTERD_ERR_BUSY: a collection's state has
+ * not arrived yet; CLUSTERD_ERR_CLOSED: any other reason.
  * It never blocks; call it after each dispatch. */
 int clusterd_subscriber_check(const struct clusterd_subscriber *subscriber, struct clusterd_error *error);
 
@@ -194,7 +211,10 @@ int clusterd_subscriber_check(const struct clusterd_subscriber *subscriber, stru
 
 /* A collection is a multiset of items, any bytes: how many there are of each. Who subscribes gets all of it as of an epoch, and then what
  * changes, summed up for each epoch. A keeper is a name under which any number of workers publish a collection, each its own: who
- * subscribes to it uses one of them, and the next one another. */
+ * subscribes to it uses one of them, and the next one another.
+ *
+ * A collection has no state before its first commit, which may be empty. Until then its subscribers are counted but get nothing, and
+ * those of a keeper use another worker. */
 struct clusterd_collection;
 
 /* `options`: as of a stream, without partitions for a keeper; who is slow and is to miss something (CLUSTERD_SLOW_DROP) gets all of it
@@ -228,21 +248,27 @@ struct clusterd_service_options {
 	const char *topic;     /* its name, of up to 200 bytes */
 	const char *schema;    /* NULL: "" */
 	bool unlisted;         /* the cluster is not told */
-	uint64_t allocation;   /* of a job, in which this process runs; 0: none */
+	uint64_t allocation;   /* as for a publisher */
 	const char *listen;    /* HOST:PORT; NULL: "127.0.0.1:0" */
 	const char *advertise; /* HOST or HOST:PORT; NULL: as it listens */
 	uint32_t callers_max;  /* connections; 0: 1000. Each may have 1000 requests, or 4 MiB of them, under way */
 	clusterd_service_called *called;
 	clusterd_service_told *told; /* may be NULL */
 	void *context;
+	bool keeper;           /* This is one of any number of servers with this name and schema, all of which set the option. */
 };
-#define CLUSTERD_SERVICE_OPTIONS {sizeof(struct clusterd_service_options), NULL, NULL, false, 0, NULL, NULL, 0, NULL, NULL, NULL}
+#define CLUSTERD_SERVICE_OPTIONS {sizeof(struct clusterd_service_options), NULL, NULL, false, 0, NULL, NULL, 0, NULL, NULL, NULL, false}
 
 /* As clusterd_publisher_create. */
 int clusterd_service_announce(struct clusterd_client *client, const struct clusterd_service_options *options,
                               struct clusterd_service **ret_service, struct clusterd_error *error);
 /* As clusterd_publisher_withdraw; the callers that it has stay. */
 int clusterd_service_withdraw(struct clusterd_service *service, int timeout_ms, struct clusterd_error *error);
+/* Begins a stop in which no call fails: refuses new callers, tells the others to send nothing more, and withdraws as above. Then
+ * dispatch while clusterd_service_is_busy, and destroy the service. */
+int clusterd_service_stop(struct clusterd_service *service, int timeout_ms, struct clusterd_error *error);
+/* Whether a caller waits for an answer, or the kernel has not yet taken all answers. */
+bool clusterd_service_is_busy(const struct clusterd_service *service);
 /* What was not answered is answered by the end of the connection. */
 void clusterd_service_destroy(struct clusterd_service *service);
 const char *clusterd_service_address(const struct clusterd_service *service);
@@ -273,7 +299,8 @@ struct clusterd_binding_options {
 };
 #define CLUSTERD_BINDING_OPTIONS {sizeof(struct clusterd_binding_options), NULL, NULL, NULL, false, 0}
 
-/* Connects with the first call, and again with one that comes when the connection was lost. CLUSTERD_ERR_INVALID. */
+/* Connects with the first call, and again with one that comes when the connection was lost. CLUSTERD_ERR_INVALID.
+ * A binding uses one server of a keeper, and moves to another when that one stops or cannot be reached. It never sends a request twice. */
 int clusterd_service_bind(struct clusterd_client *client, const struct clusterd_binding_options *options,
                           struct clusterd_binding **ret_binding, struct clusterd_error *error);
 /* Calls that are under way are given up without a call of their functions. */

@@ -36,6 +36,20 @@ class ServiceModes(ClientsTest):
             self.assertEqual(result.returncode, 2)
             self.assertRegex(result.stderr, "--each.*--tagged")
 
+    def test_callers_get_the_servers_of_a_keeper_that_are_alive(self) -> None:
+        servers = [self.announce("pool", f"echo {name}", "--each", "--keeper") for name in "abc"]
+        self.assertEqual(sorted(self.ctl("service", "call", "pool") for _ in range(3)), ["a\n", "b\n", "c\n"])
+        self.assertEqual(self.node.ctl("service", "announce", "pool", "--each", "--", "cat").returncode, 1)
+        for server in servers[:2]:  # They stay listed until their sessions expire.
+            server.process.kill()
+            server.finish()
+        self.assertEqual([self.ctl("service", "call", "pool") for _ in range(3)], ["c\n"] * 3)
+
+    def test_a_call_of_another_kind_of_topic_is_refused(self) -> None:
+        for kind, name, *options in ("topic", "lines"), ("collection", "items", "--keeper"):
+            until(self.spawn(kind, "publish", name, *options).err.read_text)
+            self.assert_refusal(self.call(name, "1"), "not a service")
+
     def test_each_replies_with_the_whole_output(self) -> None:
         service = self.announce("whole", "echo log >&2; echo first; cat; (sleep 0.2; echo last) &", "--each")
         self.assert_reply(self.call("whole", "a\nb"), "first\na\nb\nlast")

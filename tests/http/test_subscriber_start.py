@@ -67,6 +67,17 @@ class SubscriberStart(ClientsTest):
         self.ctl("collection", "publish", "changes", "--", "echo", "+a")
         self.assertEqual((reader.finish(), reader.out.read_text()), (0, "+1 a\n"))
 
+    def test_a_collection_has_no_state_before_its_first_line(self) -> None:
+        for name, text, state in ("line", "+a\n", "=1 a\n"), ("blank", "\n", ""), ("nothing", "", ""):
+            publisher = self.spawn("collection", "publish", name)
+            reader = self.spawn("collection", "subscribe", name, "--wait", "--want", "state")
+            until(lambda: "still loading" in reader.err.read_text())
+            if text:
+                self.feed(publisher, text)
+            else:
+                publisher.finish()
+            self.assertEqual((reader.finish(), reader.out.read_text()), (0, state))
+
     def test_a_dead_subscriber_is_not_awaited(self) -> None:
         reader = self.waiting("topic", "dead", node=self.agent)
         reader.process.kill()
@@ -103,9 +114,11 @@ class SubscriberStart(ClientsTest):
             self.assertEqual(reader.finish(), 0)
             return reader
 
-        bare = read("--from", "1")
-        self.assertEqual((bare.data(), self.markers(bare)), (["b"], [{"marker": "unverified", "from": 1}]))
-        (old,) = [row["publisher"] for row in bare.records() if "data" in row]
+        refused = self.node.ctl("topic", "subscribe", "resumed", "--from", "1")
+        self.assertEqual((refused.returncode, "PUBLISHER:EPOCH" in refused.stderr), (2, True))
+        bare = read("--from", "0")
+        self.assertEqual((bare.data(), self.markers(bare)), (["a", "b"], []))
+        (old,) = {row["publisher"] for row in bare.records() if "data" in row}
         other = read("--from", f"{old}:1")
         self.assertEqual(other.data(), ["a", "b"])
         self.assertEqual(self.markers(other), [{"marker": "restarted", "part": 0, "from": 1}])

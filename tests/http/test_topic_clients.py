@@ -95,11 +95,12 @@ class TopicClients(ClientsTest):
 
     def test_a_state_is_read_once(self) -> None:
         reader = self.spawn("collection", "subscribe", "state", "--wait", "--want", "state", "--markers")
-        first = self.spawn("collection", "publish", "state", "--partition", "0/2")
+        empty = "--", "sh", "-c", "echo; cat"
+        first = self.spawn("collection", "publish", "state", "--partition", "0/2", *empty)
         until(lambda: "reset" in reader.out.read_text())
         first.finish()
         for part in "0/2", "1/2":
-            publisher = self.spawn("collection", "publish", "state", "--partition", part)
+            publisher = self.spawn("collection", "publish", "state", "--partition", part, *empty)
             until(publisher.err.read_text)
         self.assertEqual(reader.finish(), 0)
         self.assertEqual([row["part"] for row in reader.records() if "part" in row], [0, 1])

@@ -3,14 +3,14 @@
 #include "client/streams/dialogue.h"
 #include "client/streams/door.h"
 #include "client/streams/finder.h"
-#include "client/streams/service.h"
 #include "client/streams/visit.h"
 
 #include "base/memory.h"
 
 #include <string.h>
 
-/* Calls of a service. They wait for the connection, which is made with the first one; those that were sent when it is lost have failed. */
+/* Calls of a service. They wait for the connection, which is made with the first one; those that were sent when it is lost have failed.
+ * If the service is a keeper, the binding uses one of its servers at a time. Only calls that were never sent go to the next one. */
 
 #define CALLS_DEFAULT 1000
 #define RETRY_MS 100
@@ -40,7 +40,9 @@ struct clusterd_binding {
 	char *address; /* NULL: not known */
 	bool fixed;    /* the cluster is not asked */
 	bool doubted;  /* the connection to it was lost since the cluster has told of it */
-	bool stopping; /* the connected service has sent SERVICE_STOPPING */
+	bool stopping; /* the connected service has sent SERVICE_STOPPING, or its keeper no longer lists it */
+	size_t servers; /* The keeper has so many. It is 0 if the service is no keeper. */
+	size_t failed;  /* So many servers in a row could not be reached. */
 	size_t sent;   /* calls that were sent and have not ended */
 	struct visitor visitor;
 	struct visit *visit;
@@ -141,15 +143,25 @@ static struct clusterd_service_call *call_find(const struct clusterd_binding *bi
 
 static void visit(struct clusterd_binding *binding);
 
+static void use_next_server(struct clusterd_binding *binding)
+{
+	bool doubted = binding->doubted; /* The list of servers is no newer than before. */
+	finder_next_server(binding->finder);
+	binding->doubted = doubted;
+}
+
 static void lost(struct clusterd_binding *binding, const struct error *error)
 {
 	struct error why;
 	dialogue_end(&binding->dialogue);
 	binding->doubted = !binding->fixed;
+	bool has_crashed = !binding->stopping;
 	binding->stopping = false;
 	error_set(&why, ERR_CLOSED, "%s: lost the connection to the service; the request may have been executed: %.300s",
 	          binding->topic, error->text);
 	fail_all(binding, true, &why);
+	if (has_crashed && binding->servers > 1)
+		use_next_server(binding);
 	if (binding->calls != NULL)
 		visit(binding); /* for those that were not sent */
 }
@@ -164,7 +176,8 @@ static void check_service(void *context)
 	if (binding->dialogue.channel == NULL)
 		return;
 	bool is_listed = !binding->stopping && (binding->finder == NULL || finder_lists(binding->finder, 0));
-	if (is_listed || !channel_is_silent(binding->dialogue.channel)) {
+	bool is_idle = binding->stopping && binding->sent == 0;
+	if (!is_idle && (is_listed || !channel_is_silent(binding->dialogue.channel))) {
 		timers_set(&base->timers, &binding->check, base->now + CHECK_MS);
 		return;
 	}
@@ -216,6 +229,7 @@ static void find_anew(struct clusterd_binding *binding)
 {
 	finder_destroy(binding->finder);
 	binding->finder = NULL;
+	binding->servers = 0;
 	mem_free(binding->address);
 	binding->address = NULL;
 	binding->doubted = false;
@@ -231,6 +245,11 @@ static void visited(void *context, const struct greeting *greeting, struct chann
 	struct link_base *base = &binding->client->base;
 	(void)greeting;
 	binding->visit = NULL;
+	if (error != NULL && ++binding->failed < binding->servers) {
+		use_next_server(binding);
+		return;
+	}
+	binding->failed = 0;
 	if (error != NULL && binding->wait && !visit_is_final(error->code)) {
 		timers_set(&base->timers, &binding->timer, base->now + RETRY_MS);
 		return;
@@ -263,9 +282,10 @@ static void time_has_come(void *context)
 
 static bool found(void *context, const struct clusterd_topic *topic, uint32_t part)
 {
-	(void)context;
-	(void)topic;
+	struct clusterd_binding *binding = context;
 	(void)part;
+	binding->servers = topic->kind == CLUSTERD_TOPIC_KEEPER ? topic->publication_count : 0;
+	binding->failed = 0;
 	return true;
 }
 
@@ -281,6 +301,11 @@ static bool placed(void *context, uint32_t part, const char *address, uint64_t a
 	if (moved) {
 		visit_cancel(binding->visit);
 		binding->visit = NULL;
+	}
+	/* A server that has left its keeper may still answer, and check_service notices if its machine is gone. */
+	if (moved && binding->dialogue.channel != NULL && binding->servers > 0) {
+		binding->stopping = true;
+		timers_set(&binding->client->base.timers, &binding->check, binding->client->base.now);
 	}
 	/* The host of the old one may be gone, which nothing says for long. */
 	if (moved && binding->dialogue.channel != NULL && !binding->stopping) {
@@ -298,6 +323,7 @@ static void not_found(void *context, const struct error *error)
 	struct clusterd_binding *binding = context;
 	finder_destroy(binding->finder);
 	binding->finder = NULL;
+	binding->servers = 0;
 	fail_all(binding, false, error);
 }
 

@@ -1,6 +1,7 @@
 #include "client/streams/publisher.h"
 
 #include "base/memory.h"
+#include "client/streams/first_epoch.h"
 
 #include <uthash.h>
 
@@ -146,6 +147,7 @@ int clusterd_collection_commit(struct clusterd_collection *collection, uint64_t 
 	}
 	collection->change_size = 0;
 	forget_state(collection);
+	first_epoch_begin(publisher);
 	return publisher_advance(publisher, ++collection->time, NULL);
 }
 

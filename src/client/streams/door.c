@@ -1,6 +1,7 @@
 #include "client/streams/door.h"
 
 #include "base/memory.h"
+#include "client/own_allocation.h"
 #include "client/streams/stream_auth.h"
 
 #include <errno.h>
@@ -36,6 +37,8 @@ struct door {
 	char *topic;
 	char *schema;
 	struct buffer address;
+	uint64_t allocation;
+	bool allocation_is_default;
 	door_guest *guest;
 	void *context;
 	TAILQ_HEAD(stranger_list, stranger) strangers; /* the longest there first */
@@ -292,8 +295,10 @@ int door_open(struct clusterd_client *client, const struct door_options *options
 	door->config.schema = door->schema;
 	door->config.kind = options->kind;
 	door->config.name = "";
+	door->allocation = options->allocation != 0 ? options->allocation : client_own_allocation();
+	door->allocation_is_default = door->allocation != options->allocation;
 	struct stream_auth_options auth = {
-		.target = {options->kind == CLUSTERD__STREAM__KIND__KIND_SERVICE, door->topic, door_address(door), options->allocation},
+		.target = {options->kind == CLUSTERD__STREAM__KIND__KIND_SERVICE, door->topic, door_address(door), door->allocation},
 		.listed = options->listed,
 		.refreshed = end_unauthorized,
 		.context = door,
@@ -326,6 +331,11 @@ void door_refuse(struct door *door, const char *reason)
 	door->refusal = reason;
 }
 
+void door_refuse_state(struct door *door, bool refuse)
+{
+	door->config.no_state = refuse;
+}
+
 bool door_is_admitting(const struct door *door)
 {
 	const struct stranger *stranger;
@@ -334,6 +344,21 @@ bool door_is_admitting(const struct door *door)
 			return true;
 	}
 	return false;
+}
+
+uint64_t door_allocation(const struct door *door)
+{
+	return door->allocation;
+}
+
+bool door_forget_default_allocation(struct door *door)
+{
+	if (!door->allocation_is_default)
+		return false;
+	door->allocation_is_default = false;
+	door->allocation = 0;
+	stream_auth_forget_allocation(door->auth);
+	return true;
 }
 
 const char *door_address(const struct door *door)

@@ -26,7 +26,7 @@ struct door_options {
 	const char *listen;    /* HOST:PORT; NULL: DOOR_LISTEN_DEFAULT */
 	const char *advertise; /* HOST or HOST:PORT, as others reach it; NULL: as it listens */
 	bool listed;           /* in the cluster, so that nodes issue tickets for it */
-	uint64_t allocation;   /* as listed */
+	uint64_t allocation;   /* 0: that of the task in which this program runs, if any */
 	uint64_t life;         /* 0: drawn */
 	door_guest *guest;
 	void *context;
@@ -35,10 +35,15 @@ struct door_options {
 /* ERR_DENIED: it is to listen to others than this machine, unlisted and without a token; ERR_IO, ERR_INVALID, ERR_LIMIT. */
 int door_open(struct clusterd_client *client, const struct door_options *options, struct door **ret_door, struct error *error);
 void door_close(struct door *door);                  /* NULL is fine */
-/* Turns new connections away with ERR_BUSY and this text, which must outlive the door. NULL admits them again. */
+/* Turns new connections away with ERR_BUSY and this text, which must outlive the door. */
 void door_refuse(struct door *door, const char *reason);
+/* Sets whether new subscribers that want a collection's state are turned away with ERR_BUSY. */
+void door_refuse_state(struct door *door, bool refuse);
 bool door_is_admitting(const struct door *door); /* whether a handshake is under way that door_refuse does not end */
 const char *door_address(const struct door *door);   /* as others reach it */
+uint64_t door_allocation(const struct door *door);
+/* Stops naming the allocation if it was only the default, and returns whether it was. */
+bool door_forget_default_allocation(struct door *door);
 /* HOST:PORT of a door that listens at `port`. ERR_INVALID. */
 int door_advertised(const char *advertise, uint16_t port, struct buffer *ret_address, struct error *error);
 

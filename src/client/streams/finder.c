@@ -27,6 +27,9 @@ struct finder {
 	uint32_t partitions;
 	uint64_t *listed; /* the publication of each part, or 0; NULL until it is found */
 	char *worker; /* of a keeper: the address in use */
+	struct clusterd_reply *servers; /* For a service that is a keeper, this is the last answer. */
+	size_t server;                  /* The publication with this index is in use. */
+	bool has_tried;                 /* A subscription has been asked for. */
 	struct clusterd_session *session;
 	struct clusterd_request *request;
 	struct clusterd_topic_watch *watch; /* NULL: it is not subscribed to */
@@ -83,14 +86,57 @@ static bool lists_any(const struct finder *finder)
 	return false;
 }
 
-/* false: the finder may be gone. */
-static bool place(struct finder *finder, const struct clusterd_reply *reply, const struct clusterd_topic *topic)
+/* Returns the index of the worker in use, or the number of publications if the topic does not list it. */
+static size_t find_worker(const struct finder *finder, const struct clusterd_reply *reply, const struct clusterd_topic *topic)
 {
+	for (size_t i = 0; i < topic->publication_count; i++) {
+		struct clusterd_publication publication;
+		clusterd_reply_publication(reply, i, &publication);
+		if (finder->worker != NULL && strcmp(publication.address, finder->worker) == 0)
+			return i;
+	}
+	return topic->publication_count;
+}
+
+static bool use_server(struct finder *finder, size_t index)
+{
+	struct clusterd_topic topic;
+	struct clusterd_publication server;
+	clusterd_reply_topic(finder->servers, &topic);
+	finder->server = index % topic.publication_count;
+	clusterd_reply_publication(finder->servers, finder->server, &server);
+	finder->listed[0] = server.id;
+	mem_free(finder->worker);
+	finder->worker = mem_string(server.address);
+	return finder->handler->placed(finder->context, 0, server.address, server.allocation);
+}
+
+/* A caller stays with its server while that is listed. The node rotates the servers in its answer to a subscription, but not
+ * in that to a watch. So the callers of a server that has left use their sessions' ids to spread over the others. */
+static bool choose_server(struct finder *finder, struct clusterd_reply *reply, const struct clusterd_topic *topic)
+{
+	size_t index = find_worker(finder, reply, topic);
+	if (index == topic->publication_count)
+		index = finder->watch != NULL ? (size_t)finder_session(finder) : 0;
+	clusterd_reply_destroy(finder->servers);
+	finder->servers = clusterd_reply_hold(reply);
+	return use_server(finder, index);
+}
+
+void finder_next_server(struct finder *finder)
+{
+	use_server(finder, finder->server + 1);
+}
+
+/* false: the finder may be gone. */
+static bool place(struct finder *finder, struct clusterd_reply *reply, const struct clusterd_topic *topic)
+{
+	bool is_service = finder->kind == CLUSTERD_TOPIC_SERVICE;
 	if (!finder->found) {
 		finder->found = true;
 		finder->partitions = topic->partitions;
 		finder->listed = mem_zero(((size_t)finder->partitions + 1) * sizeof *finder->listed);
-		if (!finder->handler->found(finder->context, topic, finder->part))
+		if (!is_service && !finder->handler->found(finder->context, topic, finder->part))
 			return false;
 	} else if (topic->partitions != finder->partitions) {
 		struct error why;
@@ -99,6 +145,10 @@ static bool place(struct finder *finder, const struct clusterd_reply *reply, con
 		fail(finder, why.code, why.text);
 		return false;
 	}
+	if (is_service && !finder->handler->found(finder->context, topic, finder->part))
+		return false;
+	if (is_service && topic->kind == CLUSTERD_TOPIC_KEEPER)
+		return choose_server(finder, reply, topic);
 	forget_places(finder);
 	for (size_t i = 0; i < topic->publication_count; i++) {
 		struct clusterd_publication publication;
@@ -127,17 +177,6 @@ static void begin_anew(struct finder *finder)
 	try_later(finder);
 }
 
-static bool lists_worker(const struct finder *finder, const struct clusterd_reply *reply, const struct clusterd_topic *topic)
-{
-	for (size_t i = 0; i < topic->publication_count; i++) {
-		struct clusterd_publication publication;
-		clusterd_reply_publication(reply, i, &publication);
-		if (finder->worker != NULL && strcmp(publication.address, finder->worker) == 0)
-			return true;
-	}
-	return false;
-}
-
 static void topic_changed(void *context, struct clusterd_reply *reply, const struct clusterd_error *error)
 {
 	struct finder *finder = context;
@@ -148,7 +187,7 @@ static void topic_changed(void *context, struct clusterd_reply *reply, const str
 	}
 	if (!clusterd_reply_topic(reply, &topic))
 		return;
-	if (finder->kind == CLUSTERD_TOPIC_KEEPER && lists_worker(finder, reply, &topic))
+	if (finder->kind == CLUSTERD_TOPIC_KEEPER && find_worker(finder, reply, &topic) < topic.publication_count)
 		return;
 	if (finder->kind != CLUSTERD_TOPIC_KEEPER && topic.id == finder->subscribed) {
 		place(finder, reply, &topic);
@@ -170,12 +209,23 @@ static void subscribed(void *context, struct clusterd_reply *reply, const struct
 		fail(finder, ERR_EXPIRED, "the publisher has left before this subscriber could connect, so all its messages were missed");
 		return;
 	}
+	if (code == CLUSTERD_ERR_NOT_FOUND && !finder->found) { /* Waiting for a topic stores nothing in the cluster. */
+		clusterd_session_destroy(finder->session);
+		finder->session = NULL;
+	}
 	if (code == CLUSTERD_ERR_EXPIRED || (code == CLUSTERD_ERR_NOT_FOUND && waits(finder))) {
 		try_later(finder);
 		return;
 	}
 	if (code != 0) {
 		fail(finder, code, error != NULL ? error->text : "the topic no longer exists");
+		return;
+	}
+	if (finder->kind == CLUSTERD_TOPIC_SERVICE && topic.kind != CLUSTERD_TOPIC_SERVICE && topic.kind != CLUSTERD_TOPIC_KEEPER) {
+		struct error why;
+		error_set(&why, ERR_CONFLICT, "topic \"%s\" is a %s, not a service", topic.name,
+		          topic.kind == CLUSTERD_TOPIC_STREAM ? "stream" : "collection");
+		fail(finder, why.code, why.text);
 		return;
 	}
 	finder->subscribed = topic.id;
@@ -204,14 +254,16 @@ static void subscribe(struct finder *finder)
 {
 	if (finder->session == NULL)
 		finder->session = clusterd_session_create(finder->client, 0, session_changed, finder);
-	finder->request = clusterd_topic_subscribe_begin(finder->session, finder->topic, finder->kind, finder->schema,
+	int kind = finder->kind == CLUSTERD_TOPIC_SERVICE ? CLUSTERD_TOPIC_ANY : finder->kind; /* It may be a keeper. */
+	finder->has_tried = true;
+	finder->request = clusterd_topic_subscribe_begin(finder->session, finder->topic, kind, finder->schema,
 	                                                 CLUSTERD_NO_TIMEOUT, subscribed, finder);
 }
 
 /* --- looking up ---------------------------------------------------------------------------------------------------- */
 
 /* Which worker of a keeper: each answer has another one first. Nobody subscribes to keepers, since that would be to all of them. */
-static void use_worker(struct finder *finder, const struct clusterd_reply *reply)
+static void use_worker(struct finder *finder, struct clusterd_reply *reply)
 {
 	struct clusterd_topic topic = {0};
 	if (!clusterd_reply_topic(reply, &topic) || topic.kind != CLUSTERD_TOPIC_KEEPER)
@@ -256,9 +308,11 @@ static void time_has_come(void *context)
 	struct finder *finder = context;
 	if (finder->request != NULL)
 		return;
+	/* A lookup before the subscription would rotate a keeper twice, and so all callers would get the same one of two servers. */
+	bool skips_lookup = finder->kind == CLUSTERD_TOPIC_SERVICE && !finder->has_tried;
 	if (finder->wants_session && finder->session == NULL)
 		finder->session = clusterd_session_create(finder->client, 0, session_changed, finder);
-	else if (finder->kind == CLUSTERD_TOPIC_KEEPER || waits(finder))
+	else if (finder->kind == CLUSTERD_TOPIC_KEEPER || (waits(finder) && !skips_lookup))
 		finder->request = clusterd_topic_lookup_begin(finder->client, finder->topic, lookup_waits(finder),
 		                                              CLUSTERD_NO_TIMEOUT, looked_up, finder);
 	else
@@ -324,6 +378,7 @@ void finder_destroy(struct finder *finder)
 	clusterd_request_cancel(finder->request);
 	clusterd_topic_watch_destroy(finder->watch);
 	clusterd_session_destroy(finder->session);
+	clusterd_reply_destroy(finder->servers);
 	mem_free(finder->listed);
 	mem_free(finder->worker);
 	mem_free(finder->topic);

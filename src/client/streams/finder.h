@@ -7,7 +7,8 @@
 struct finder;
 
 struct finder_handler {
-	/* It is there, divided so; called once, before any place. `part`: of "t.3" the 3, else 0. false: nothing more is to be told. */
+	/* It is there, divided so; called once, before any place. `part`: of "t.3" the 3, else 0. false: nothing more is to be told.
+	 * The caller of a service gets this call with every change, and the topic may be a keeper of servers. */
 	bool (*found)(void *context, const struct clusterd_topic *topic, uint32_t part);
 	/* A part is published there. false: nothing more is to be told. */
 	bool (*placed)(void *context, uint32_t part, const char *address, uint64_t allocation);
@@ -30,6 +31,8 @@ struct finder *finder_create(struct clusterd_client *client, const struct finder
 void finder_destroy(struct finder *finder); /* NULL is fine */
 /* Of a keeper: another worker is wanted, soon. */
 void finder_turn(struct finder *finder);
+/* For a service that is a keeper: calls `placed` at once, with the next of the servers that were last listed. */
+void finder_next_server(struct finder *finder);
 /* In a call of `placed`: whether that publisher has come after the finder first asked. */
 bool finder_has_waited(const struct finder *finder);
 uint64_t finder_session(const struct finder *finder); /* its id; 0: there is none at present */

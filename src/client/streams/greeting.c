@@ -70,6 +70,8 @@ static int check_hello(const struct greeting_config *config, const Clusterd__Str
 	if (hello->schema[0] != '\0' && strcmp(hello->schema, config->schema) != 0)
 		return error_set(error, ERR_TYPE, "the schema of %s is %.100s, not %.100s", config->topic,
 		                 config->schema, hello->schema);
+	if (config->no_state && !hello->no_state)
+		return error_set(error, ERR_BUSY, "%s is still loading its state", config->topic);
 	return 0;
 }
 
@@ -82,6 +84,8 @@ static int take_hello(struct greeting *greeting, const Clusterd__Stream__Hello *
 	if (code != 0)
 		return code;
 	greeting->from = hello->life == 0 || hello->life == config->life ? hello->from : 0;
+	greeting->resumes = greeting->from != STREAM_FROM_NOW &&
+	                    (greeting->from != 0 || hello->life == config->life || hello->from_zero);
 	greeting->session = hello->session;
 	greeting->subscriber = hello->subscriber;
 	greeting->no_state = hello->no_state != 0;
@@ -180,6 +184,7 @@ void greeting_begin(struct greeting *greeting, const struct greeting_config *con
 	hello.schema = (char *)(uintptr_t)config->schema;
 	hello.name = (char *)(uintptr_t)config->name;
 	hello.from = config->from;
+	hello.from_zero = config->from_zero;
 	hello.session = config->session;
 	hello.subscriber = config->subscriber;
 	hello.life = config->life;

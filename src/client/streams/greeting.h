@@ -26,7 +26,8 @@ struct greeting_config {
 	uint64_t session;    /* that owns the subscription; 0: none */
 	uint64_t subscriber; /* the same on all connections of one subscriber; 0: unknown */
 	uint64_t from;
-	bool no_state;
+	bool from_zero;      /* The user has asked for epoch 0. */
+	bool no_state;       /* The subscriber wants none, or the listener has none yet. */
 	bool no_changes;
 };
 
@@ -39,6 +40,7 @@ struct greeting {
 	uint64_t session;
 	uint64_t subscriber;
 	uint64_t from;
+	bool resumes; /* `from` is a position in the listener's life, which earlier publishers may have begun. */
 	bool no_state;
 	bool no_changes;
 	char schema[GREETING_SCHEMA_MAX + 1];

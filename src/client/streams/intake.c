@@ -214,8 +214,8 @@ static void take_start(struct intake *intake, uint64_t from)
 	const struct clusterd_subscriber_options *options = &intake->subscriber->options;
 	uint64_t due = first_due(intake);
 	bool gap = options->wanted != CLUSTERD_STATE && due != CLUSTERD_FROM_NOW && due < from;
-	if (intake->subscriber->state_complete != NULL && options->collection && options->wanted != CLUSTERD_CHANGES)
-		intake->subscriber->state_complete(options->context, intake->part);
+	if (options->state_complete != nullptr && options->collection && options->wanted != CLUSTERD_CHANGES)
+		options->state_complete(options->context, intake->part);
 	intake->started = intake->current = true;
 	intake->pause = 0;
 	epochs_start(&intake->epochs, from);
@@ -503,6 +503,7 @@ void intake_init(struct intake *intake, struct clusterd_subscriber *subscriber, 
 		/* Where the cluster was asked, it has compared them. */
 		.schema = subscriber->finder == NULL && options->schema != NULL ? options->schema : "",
 		.name = subscriber->client->base.name,
+		.from_zero = options->from == 0 && options->life == 0,
 		.no_state = options->wanted == CLUSTERD_CHANGES,
 		.no_changes = options->wanted == CLUSTERD_STATE,
 		.life = options->life,

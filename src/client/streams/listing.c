@@ -10,7 +10,8 @@
 
 struct listing {
 	struct clusterd_client *client;
-	struct clusterd_publish_options options; /* texts are its own */
+	struct clusterd_publish_options options; /* It owns the topic and the schema. */
+	struct door *door;
 	struct clusterd_session *session;
 	struct clusterd_request *request;
 	struct clusterd_request *probe;
@@ -45,8 +46,13 @@ static void published(void *context, struct clusterd_reply *reply, const struct 
 		listing->published = has_body ? reply->response->published : NULL;
 	}
 	listing->request = NULL;
+	/* The program's task may belong to another cluster or namespace. But a task that has ended since it was listed must not take
+	 * the name back from its successor. */
+	bool has_foreign_task = error != NULL && error->code == CLUSTERD_ERR_NOT_FOUND && listing->publication == 0;
 	if (error == NULL)
 		listing->told(listing->context, NULL);
+	else if (has_foreign_task && door_forget_default_allocation(listing->door))
+		publish(listing);
 	else if (error->code != CLUSTERD_ERR_EXPIRED) /* of that the session tells */
 		try_later(listing, error);
 }
@@ -68,6 +74,7 @@ static void publish(struct listing *listing)
 {
 	if (listing->session == NULL)
 		listing->session = clusterd_session_create(listing->client, 0, session_changed, listing);
+	listing->options.allocation = door_allocation(listing->door);
 	listing->request = clusterd_topic_publish_begin(listing->session, &listing->options, CLUSTERD_NO_TIMEOUT,
 	                                                published, listing);
 }
@@ -99,7 +106,7 @@ const char *listing_warning(const struct listing *listing)
 }
 
 struct listing *listing_create(struct clusterd_client *client, const struct clusterd_publish_options *options,
-                               bool default_address, listing_told *told, void *context)
+                               struct door *door, bool default_address, listing_told *told, void *context)
 {
 	struct probe probe;
 	struct listing *listing = mem_zero(sizeof *listing);
@@ -107,7 +114,8 @@ struct listing *listing_create(struct clusterd_client *client, const struct clus
 	listing->options = *options;
 	listing->options.topic = mem_string(options->topic);
 	listing->options.schema = mem_string(options->schema);
-	listing->options.address = mem_string(options->address);
+	listing->options.address = door_address(door);
+	listing->door = door;
 	listing->timer = (struct timer){.call = time_has_come, .context = listing};
 	listing->told = told;
 	listing->context = context;
@@ -161,6 +169,5 @@ void listing_destroy(struct listing *listing)
 	clusterd_session_destroy(listing->session);
 	mem_free((char *)(uintptr_t)listing->options.topic);
 	mem_free((char *)(uintptr_t)listing->options.schema);
-	mem_free((char *)(uintptr_t)listing->options.address);
 	mem_free(listing);
 }

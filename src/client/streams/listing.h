@@ -3,15 +3,16 @@
 #define CLUSTERD_CLIENT_STREAMS_LISTING_H
 
 #include "client/client.h"
+#include "client/streams/door.h"
 
 struct listing;
 
 /* `error` NULL: it is known. Else why not; it is tried again. The listing may be destroyed from inside. */
 typedef void listing_told(void *context, const struct error *error);
 
-/* `options` is copied. */
-struct listing *listing_create(struct clusterd_client *client, const struct clusterd_publish_options *options, bool default_address,
-                               listing_told *told, void *context);
+/* `options` is copied. The address and the allocation are those of `door`, which must outlive the listing. */
+struct listing *listing_create(struct clusterd_client *client, const struct clusterd_publish_options *options, struct door *door,
+                               bool default_address, listing_told *told, void *context);
 /* The subscribers that were waiting for the publication. They are valid only while `told` reports it. */
 size_t listing_subscribers(const struct listing *listing, const uint64_t **ret_subscribers);
 const char *listing_warning(const struct listing *listing); /* see clusterd_publisher_warning; NULL is fine */

@@ -1,6 +1,7 @@
 #include "client/streams/publisher.h"
 
 #include "base/memory.h"
+#include "client/streams/first_epoch.h"
 #include "client/streams/liveness.h"
 
 #include <inttypes.h>
@@ -14,19 +15,6 @@
 #define PARTS_MAX 32           /* of one write */
 #define TURN_SIZE (4u << 20)   /* to one feed without looking at others */
 #define ACKNOWLEDGED_MS 20     /* no event reports an acknowledgement, so it is polled at least this often */
-
-struct feed {
-	struct clusterd_publisher *publisher;
-	TAILQ_ENTRY(feed) entry;
-	struct channel *channel;
-	struct liveness *liveness; /* NULL: only TCP gives the connection up */
-	uint64_t subscriber;       /* 0: unknown */
-	struct backlog_cursor cursor;
-	/* These positions in the backlog enclose the feed's largest burst; see note_burst. */
-	uint64_t burst_begin, burst_end;
-	bool waits;      /* its socket takes no more now */
-	bool no_changes; /* it ends when it has the state */
-};
 
 /* --- telling ------------------------------------------------------------------------------------------------------- */
 
@@ -131,12 +119,12 @@ static void feed_end(struct feed *feed)
 
 static bool has_all_it_wants(const struct feed *feed)
 {
-	return feed->no_changes && feed->cursor.state == NULL && feed->cursor.note_at == feed->cursor.note_end;
+	return feed->no_changes && !feed->held && feed->cursor.state == NULL && feed->cursor.note_at == feed->cursor.note_end;
 }
 
 static bool feed_has_more(const struct feed *feed)
 {
-	return backlog_has_more(&feed->publisher->backlog, &feed->cursor) || channel_has_output(feed->channel);
+	return (!feed->held && backlog_has_more(&feed->publisher->backlog, &feed->cursor)) || channel_has_output(feed->channel);
 }
 
 /* false: it has ended. */
@@ -146,7 +134,7 @@ static bool feed_write(struct feed *feed)
 	struct backlog *backlog = &publisher->backlog;
 	struct iovec parts[PARTS_MAX];
 	for (size_t sent = 0; sent < TURN_SIZE;) {
-		size_t count = has_all_it_wants(feed) ? 0 : backlog_parts(&feed->cursor, parts, PARTS_MAX);
+		size_t count = feed->held || has_all_it_wants(feed) ? 0 : backlog_parts(&feed->cursor, parts, PARTS_MAX);
 		if (count == 0 && !channel_has_output(feed->channel))
 			break;
 		ssize_t written = channel_write(feed->channel, parts, count, NULL);
@@ -234,7 +222,7 @@ static int take_guest(void *context, const struct greeting *greeting, struct cha
 	int code = check_guest(publisher, take_rest, error);
 	if (code != 0)
 		return code;
-	if (wants_state && (state = publisher->state(publisher->state_context)) == NULL)
+	if (wants_state && publisher->has_begun && (state = publisher->state(publisher->state_context)) == NULL)
 		return error_set(error, ERR_BUSY, "too many subscribers are receiving the state; try again later");
 	buffer_finish(take_rest);
 	struct feed *feed = mem_zero(sizeof *feed);
@@ -252,14 +240,17 @@ static int take_guest(void *context, const struct greeting *greeting, struct cha
 	}
 	uint64_t from = publisher->state != NULL ? STREAM_FROM_NOW : greeting->from;
 	bool has_waited = expects_audience(publisher) && audience_expects(&publisher->audience, greeting->subscriber);
-	if (from == STREAM_FROM_NOW && state == NULL && has_waited)
+	if (from == STREAM_FROM_NOW && !wants_state && has_waited)
 		from = 0;
-	backlog_join(&publisher->backlog, &feed->cursor, from);
+	bool resumes = publisher->state == NULL && greeting->resumes;
+	feed->held = !publisher->has_begun && (wants_state || resumes);
+	feed->from = resumes && publisher->has_begun && from < publisher->first_epoch ? publisher->first_epoch : from;
+	feed->no_changes = wants_state && greeting->no_changes;
+	backlog_join(&publisher->backlog, &feed->cursor, feed->from);
 	audience_arrived(&publisher->audience, greeting->subscriber);
 	if (state != NULL) {
 		backlog_restart(&publisher->backlog, &feed->cursor, state);
 		backlog_state_release(state);
-		feed->no_changes = greeting->no_changes;
 	}
 	publisher->room = 0;
 	send_soon(publisher);
@@ -409,6 +400,9 @@ int publisher_add(struct clusterd_publisher *publisher, uint64_t time, struct sl
 		return code;
 	uint64_t begin = backlog_size(&publisher->backlog);
 	publisher_put(publisher, time, part, count);
+	first_epoch_lower(publisher, time);
+	if (backlog_size(&publisher->backlog) >= BATCH_SIZE) /* The held feeds must not fill their queues. */
+		first_epoch_begin(publisher);
 	if (!publisher->whole_epochs)
 		note_burst(publisher, begin);
 	return 0;
@@ -418,6 +412,10 @@ int publisher_advance(struct clusterd_publisher *publisher, uint64_t frontier, s
 {
 	if (frontier < publisher->frontier)
 		return error_set(error, ERR_INVALID, "the frontier is already at %" PRIu64 " and cannot move back", publisher->frontier);
+	if (publisher->state == NULL && frontier > 0) {
+		first_epoch_lower(publisher, frontier);
+		first_epoch_begin(publisher);
+	}
 	publisher->frontier = frontier;
 	if (publisher->whole_epochs)
 		note_burst(publisher, publisher->epoch_begin);
@@ -437,6 +435,8 @@ static int check(const struct clusterd_publisher_options *options, struct error 
 		return error_set(error, ERR_INVALID, "a topic name is required");
 	if (options->slow < CLUSTERD_SLOW_BLOCK || options->slow > CLUSTERD_SLOW_DISCONNECT)
 		return error_set(error, ERR_INVALID, "invalid slow-subscriber policy %d", options->slow);
+	if ((options->flags & ~(uint64_t)CLUSTERD_WHOLE_EPOCHS) != 0)
+		return error_set(error, ERR_INVALID, "the publisher option `flags` has an unknown flag");
 	if (options->drop_unreachable && options->unlisted)
 		return error_set(error, ERR_INVALID, "drop_unreachable cannot be used with unlisted, whose subscribers have no sessions");
 	return 0;
@@ -456,7 +456,7 @@ static int open_door(struct clusterd_publisher *publisher, const struct clusterd
 		.advertise = options->advertise,
 		.listed = !options->unlisted,
 		.allocation = options->allocation,
-		.life = options->life,
+		.life = publisher->state != NULL ? 0 : options->life, /* A collection always counts from epoch 0. */
 		.guest = take_guest,
 		.context = publisher,
 	};
@@ -473,9 +473,7 @@ static void list(struct clusterd_publisher *publisher, const struct clusterd_pub
 	listing.schema = options->schema;
 	listing.partitions = options->partitions;
 	listing.part = options->partition;
-	listing.address = door_address(publisher->door);
-	listing.allocation = options->allocation;
-	publisher->listing = listing_create(publisher->client, &listing, options->listen == NULL, listed, publisher);
+	publisher->listing = listing_create(publisher->client, &listing, publisher->door, options->listen == NULL, listed, publisher);
 }
 
 int publisher_create(struct clusterd_client *client, const struct clusterd_publisher_options *options, int kind,
@@ -493,7 +491,9 @@ int publisher_create(struct clusterd_client *client, const struct clusterd_publi
 	publisher->options.queue_size = known.queue_size != 0 ? known.queue_size : PUBLISHER_QUEUE_DEFAULT;
 	publisher->options.subscribers_max = known.subscribers_max != 0 ? known.subscribers_max
 	                                                                : PUBLISHER_SUBSCRIBERS_DEFAULT;
-	publisher->whole_epochs = state != NULL;
+	publisher->whole_epochs = state != NULL || (known.flags & CLUSTERD_WHOLE_EPOCHS) != 0;
+	publisher->has_begun = state == NULL && known.life == 0;
+	publisher->first_epoch = publisher->has_begun ? 0 : FIRST_EPOCH_UNKNOWN;
 	publisher->state = state;
 	publisher->state_context = state_context;
 	publisher->type = state != NULL ? STREAM_CHANGES : STREAM_DATA;
@@ -507,6 +507,7 @@ int publisher_create(struct clusterd_client *client, const struct clusterd_publi
 		mem_free(publisher);
 		return code;
 	}
+	door_refuse_state(publisher->door, kind == CLUSTERD_TOPIC_KEEPER);
 	backlog_init(&publisher->backlog, known.kept_size);
 	client->users++;
 	if (!known.unlisted && kind != CLUSTERD_TOPIC_KEEPER)
@@ -644,6 +645,11 @@ uint64_t clusterd_publisher_unreachable(const struct clusterd_publisher *publish
 	return publisher->unreachable;
 }
 
+bool clusterd_publisher_is_replaced(struct clusterd_publisher *publisher, int timeout_ms)
+{
+	return publisher->listing != NULL && listing_is_replaced(publisher->listing, timeout_ms);
+}
+
 int clusterd_publisher_withdraw(struct clusterd_publisher *publisher, int timeout_ms, struct clusterd_error *error)
 {
 	struct listing *listing = publisher->listing;
@@ -660,6 +666,8 @@ void clusterd_publisher_figures(const struct clusterd_publisher *publisher, stru
 		.memory = publisher->backlog.memory,
 		.dropped = publisher->dropped,
 		.disconnected = publisher->disconnected,
+		.admitted = publisher->admitted,
+		.absent = publisher->absent,
 	};
 	TAILQ_FOREACH (feed, &publisher->feeds, entry) {
 		size_t lag = backlog_lag(&publisher->backlog, &feed->cursor);

@@ -12,7 +12,21 @@
 #define PUBLISHER_QUEUE_DEFAULT (4u << 20)
 #define PUBLISHER_SUBSCRIBERS_DEFAULT 1000
 
-struct feed; /* to one subscriber */
+/* The connection to one subscriber. */
+struct feed {
+	struct clusterd_publisher *publisher;
+	TAILQ_ENTRY(feed) entry;
+	struct channel *channel;
+	struct liveness *liveness; /* NULL: only TCP gives the connection up */
+	uint64_t subscriber;       /* 0: unknown */
+	struct backlog_cursor cursor;
+	/* These positions in the backlog enclose the feed's largest burst; see note_burst. */
+	uint64_t burst_begin, burst_end;
+	bool waits;      /* its socket takes no more now */
+	bool no_changes; /* it ends when it has the state */
+	bool held;       /* It is sent nothing until the publisher has begun; see first_epoch.h. */
+	uint64_t from;   /* The subscriber has asked for this epoch. */
+};
 
 /* Of a collection: all of it as of now, one hold for the caller. NULL: too many are under way, one has to come back later. */
 typedef struct backlog_state *publisher_state(void *context);
@@ -41,6 +55,8 @@ struct clusterd_publisher {
 	 * middle of an epoch. */
 	bool whole_epochs;
 	uint64_t epoch_begin; /* The backlog had this size when the frontier last advanced. */
+	bool has_begun;       /* See first_epoch.h. */
+	uint64_t first_epoch; /* Until the publisher has begun, this is the lowest epoch so far. */
 	bool blocked;       /* something was refused */
 	bool can_send;      /* again */
 	bool drained;       /* each feed has all */

@@ -1,14 +1,22 @@
-/* See reachable.h. Other machines reach a program as they reach the node on its machine, but at another port. */
-#include "client/streams/reachable.h"
-
+/* Finds where a publisher or a service must listen so that other machines can reach it. They reach a program as they reach the
+ * node on its machine, but at another port. */
+#include "base/arena.h"
 #include "base/json.h"
 #include "base/json_reader.h"
 #include "base/memory.h"
+#include "client/client.h"
 #include "client/clusterd_streams.h"
 #include "net/address.h"
 #include "wire/probe.h"
 
 #include <string.h>
+
+/* The members are the results of clusterd_reachable_find. */
+struct reachable {
+	const char *listen;
+	const char *advertise;
+	const char *warning;
+};
 
 static const char *member_text(struct arena *arena, struct slice probe, const char *name)
 {
@@ -112,8 +120,9 @@ static bool is_on_this_machine(const char *text)
 	return address_is_file(text) || find_own(text, &address, NULL) == 0;
 }
 
-int reachable_find(struct clusterd_client *client, int timeout_ms, struct arena *arena, struct reachable *ret_reachable,
-                   struct clusterd_error *error)
+/* Asks the client's node, and then those at its other addresses. The texts live in `arena`. */
+static int find(struct clusterd_client *client, int timeout_ms, struct arena *arena, struct reachable *ret_reachable,
+                struct clusterd_error *error)
 {
 	const struct link_base *base = &client->base;
 	struct clusterd_error failure;
@@ -138,13 +147,29 @@ int reachable_find(struct clusterd_client *client, int timeout_ms, struct arena 
 	return code;
 }
 
+int clusterd_reachable_find(struct clusterd_client *client, char **ret_listen, char **ret_advertise,
+                            const char **ret_warning, int timeout_ms, struct clusterd_error *error)
+{
+	struct arena arena = {0};
+	struct reachable found = {0};
+	int code = find(client, timeout_ms, &arena, &found, error);
+	if (code == 0) {
+		*ret_listen = mem_string(found.listen);
+		*ret_advertise = mem_string(found.advertise);
+	}
+	if (code == 0 && ret_warning != nullptr)
+		*ret_warning = found.warning;
+	arena_finish(&arena);
+	return code;
+}
+
 int clusterd_reachable_address(struct clusterd_client *client, char **ret_listen, int timeout_ms,
                                struct clusterd_error *error)
 {
 	struct arena arena = {0};
 	struct reachable found = {0};
 	struct error failure;
-	int code = reachable_find(client, timeout_ms, &arena, &found, error);
+	int code = find(client, timeout_ms, &arena, &found, error);
 	if (code == 0 && found.advertise != NULL) {
 		error_set(&failure, ERR_IO,
 		          "cannot listen at the address of the node, %s, because this machine does not have it; "

@@ -1,6 +1,5 @@
-#include "client/streams/service.h"
-
 #include "client/client.h"
+#include "client/clusterd_streams.h"
 #include "client/streams/dialogue.h"
 #include "client/streams/door.h"
 #include "client/streams/listing.h"
@@ -259,12 +258,10 @@ int clusterd_service_announce(struct clusterd_client *client, const struct clust
 	}
 	client->users++;
 	listing.topic = known.topic;
-	listing.kind = CLUSTERD_TOPIC_SERVICE;
+	listing.kind = known.keeper ? CLUSTERD_TOPIC_KEEPER : CLUSTERD_TOPIC_SERVICE;
 	listing.schema = known.schema;
-	listing.address = door_address(service->door);
-	listing.allocation = known.allocation;
 	if (!known.unlisted)
-		service->listing = listing_create(client, &listing, known.listen == NULL, listed, service);
+		service->listing = listing_create(client, &listing, service->door, known.listen == NULL, listed, service);
 	*ret_service = service;
 	return 0;
 }
@@ -284,16 +281,17 @@ size_t clusterd_service_callers(const struct clusterd_service *service)
 	return service->caller_count;
 }
 
-void service_begin_stop(struct clusterd_service *service)
+int clusterd_service_stop(struct clusterd_service *service, int timeout_ms, struct clusterd_error *error)
 {
 	struct caller *caller;
 	service->stopping = true;
 	door_refuse(service->door, "is stopping");
 	TAILQ_FOREACH (caller, &service->callers, entry)
 		dialogue_say(&caller->dialogue, STREAM_RESPONSE, SERVICE_STOPPING, SLICE(""));
+	return clusterd_service_withdraw(service, timeout_ms, error);
 }
 
-bool service_is_busy(const struct clusterd_service *service)
+bool clusterd_service_is_busy(const struct clusterd_service *service)
 {
 	const struct caller *caller;
 	TAILQ_FOREACH (caller, &service->callers, entry) {

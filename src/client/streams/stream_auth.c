@@ -114,6 +114,15 @@ struct stream_auth *stream_auth_create(struct clusterd_client *client, const str
 	return auth;
 }
 
+void stream_auth_forget_allocation(struct stream_auth *auth)
+{
+	timers_set(&auth->client->base.timers, &auth->timer, MSEC_NEVER);
+	clusterd_request_cancel(auth->request);
+	auth->options.target.allocation = 0;
+	auth->key_count = 0;
+	refresh(auth);
+}
+
 void stream_auth_destroy(struct stream_auth *auth)
 {
 	if (auth == NULL)

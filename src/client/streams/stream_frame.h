@@ -23,6 +23,9 @@
 #define STREAM_GREETING_MAX 4096                          /* before the two know each other */
 #define STREAM_TIME_END UINT64_MAX                        /* a frontier: no more data at all */
 #define STREAM_FROM_NOW UINT64_MAX
+/* A response with this number answers no call. It says that the service is stopping:
+ * the caller sends no further request, and awaits its answers even if the name passes to a successor. */
+#define SERVICE_STOPPING 0
 
 enum stream_frame_type {
 	STREAM_HELLO = 1, /* of who connects */

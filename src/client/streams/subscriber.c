@@ -138,6 +138,12 @@ static int check(const struct clusterd_subscriber_options *options, struct error
 		                 options->wanted);
 	if (options->life != 0 && (options->from == CLUSTERD_FROM_NOW || options->collection || options->keeper))
 		return error_set(error, ERR_INVALID, "the subscriber option `life` requires `from` and a stream");
+	/* A program whose options end before `state_complete` was built for release 0.11, which allowed this. */
+	if (options->life == 0 && options->from != 0 && options->from != CLUSTERD_FROM_NOW &&
+	    options->size > offsetof(struct clusterd_subscriber_options, state_complete))
+		return error_set(error, ERR_INVALID,
+		                 "the subscriber option `from` above 0 requires `life`, because each publisher numbers "
+		                 "its own epochs; save clusterd_subscriber_life with the epoch");
 	return options->address != NULL ? address_check(options->address, error) : 0;
 }
 
@@ -206,7 +212,7 @@ uint64_t clusterd_subscriber_life(const struct clusterd_subscriber *subscriber, 
 }
 
 /* In rising order of importance. */
-enum part_state { PART_CURRENT, PART_DISCONNECTED, PART_UNLISTED, PART_AWAITED, PART_ABANDONED };
+enum part_state { PART_CURRENT, PART_LOADING, PART_DISCONNECTED, PART_UNLISTED, PART_AWAITED, PART_ABANDONED };
 
 static enum part_state part_state(const struct intake *intake)
 {
@@ -214,8 +220,11 @@ static enum part_state part_state(const struct intake *intake)
 	if (intake->ended && !intake_may_reopen(intake))
 		return PART_CURRENT;
 	bool connected = intake->channel != NULL && !channel_is_silent(intake->channel);
-	if (finder == NULL || finder_lists(finder, intake->part))
-		return connected && intake->current && !intake->superseded && !intake->interrupted ? PART_CURRENT : PART_DISCONNECTED;
+	if (finder == NULL || finder_lists(finder, intake->part)) {
+		if (!connected || intake->superseded || intake->interrupted)
+			return PART_DISCONNECTED;
+		return intake->current ? PART_CURRENT : PART_LOADING;
+	}
 	if (connected) /* The end of the stream may still be unread. */
 		return PART_UNLISTED;
 	return intake->address != NULL ? PART_ABANDONED : PART_AWAITED;
@@ -235,6 +244,10 @@ int clusterd_subscriber_check(const struct clusterd_subscriber *subscriber, stru
 	}
 	if (subscriber->intake_count == 0)
 		error_set(&why, ERR_CLOSED, "%s has not been found yet", topic);
+	else if (worst == PART_LOADING && subscriber->options.collection && subscriber->options.wanted != CLUSTERD_CHANGES)
+		error_set(&why, ERR_BUSY, "the publisher of %s is still loading or sending its state", topic);
+	else if (worst == PART_LOADING)
+		error_set(&why, ERR_CLOSED, "the publisher of %s has not yet said where its epochs begin", topic);
 	else if (worst == PART_DISCONNECTED)
 		error_set(&why, ERR_CLOSED, "not connected to the publisher of %s", topic);
 	else if (worst == PART_UNLISTED)

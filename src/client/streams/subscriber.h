@@ -52,8 +52,6 @@ struct clusterd_subscriber {
 	struct finder *finder;                      /* NULL: the address is known */
 	uint64_t id;                                /* It is random, or 0 if none could be drawn. */
 	struct interest interest;
-	/* If set, this is called with the options' context when the state that a reset has announced is complete. */
-	void (*state_complete)(void *context, uint32_t part);
 	struct intake *intakes;
 	size_t intake_count;
 	uint64_t frontier;

@@ -168,10 +168,40 @@ static void the_state_or_the_changes_can_be_had_alone(void **state)
 	assert_true(ends[1].states == 0 && ends[1].resets == 0 && strcmp(ends[1].text, "1:b+1 ") == 0);
 }
 
+static void there_is_no_state_before_the_first_commit(void **state)
+{
+	struct clusterd_publisher_figures figures = CLUSTERD_PUBLISHER_FIGURES;
+	(void)state;
+	publish();
+	change("a", 1);
+	subscribe(&ends[0], CLUSTERD_STATE);
+	subscribe(&ends[1], CLUSTERD_STATE_AND_CHANGES);
+	until((clusterd_publisher_figures(clusterd_collection_publisher(collection), &figures), figures.admitted == 2));
+	assert_int_equal(figures.subscribers, 2);
+	assert_int_equal(clusterd_subscriber_check(ends[1].subscriber, &error), CLUSTERD_ERR_BUSY);
+	change("b", 1);
+	commit();
+	until(ends[0].frontier == CLUSTERD_TIME_END && ends[1].frontier == 1);
+	for (int i = 0; i < 2; i++)
+		assert_true(ends[i].resets == 1 && ends[i].states == 2 && ends[i].text[0] == '\0');
+}
+
+static void a_collection_never_continues_a_life(void **state)
+{
+	(void)state;
+	options.life = 77;
+	publish();
+	commit();
+	subscribe(&ends[0], CLUSTERD_CHANGES);
+	until(ends[0].frontier == 1);
+	assert_int_not_equal(clusterd_subscriber_life(ends[0].subscriber, 0), 77);
+}
+
 static void an_empty_state_is_a_state(void **state)
 {
 	(void)state;
 	publish();
+	commit();
 	subscribe(&ends[0], CLUSTERD_STATE);
 	until(ends[0].frontier == CLUSTERD_TIME_END);
 	assert_true(ends[0].resets == 1 && ends[0].states == 0);
@@ -197,6 +227,7 @@ static void who_is_behind_gets_the_state_again(void **state)
 	options.slow = CLUSTERD_SLOW_DROP;
 	options.queue_size = 1 << 20;
 	publish();
+	commit();
 	subscribe(&ends[0], CLUSTERD_STATE_AND_CHANGES);
 	until(ends[0].resets == 1);
 	clusterd_subscriber_pause(ends[0].subscriber, true);
@@ -211,7 +242,7 @@ static void who_is_behind_gets_the_state_again(void **state)
 		clusterd_client_poll(client, 0);
 	}
 	clusterd_subscriber_pause(ends[0].subscriber, false);
-	until(ends[0].frontier == 300);
+	until(ends[0].frontier == 301);
 	assert_true(ends[0].resets > 1);
 	for (int i = 0; i < 26; i++)
 		assert_int_equal(ends[0].counts['A' + i], i == 299 % 26);
@@ -223,6 +254,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(who_comes_later_gets_the_whole_state_and_then_changes),
 		TEST(the_state_or_the_changes_can_be_had_alone),
+		TEST(there_is_no_state_before_the_first_commit),
+		TEST(a_collection_never_continues_a_life),
 		TEST(an_empty_state_is_a_state),
 		TEST(there_are_never_less_than_none_and_never_too_many),
 		TEST(who_is_behind_gets_the_state_again),

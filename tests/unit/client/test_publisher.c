@@ -43,6 +43,7 @@ static struct clusterd_error error;
 static struct end ends[3];
 static const char *token;
 static int ready;
+static uint64_t life; /* Subscribers resume in it. */
 
 static struct clusterd_client *new_client(const char *with_token)
 {
@@ -66,6 +67,7 @@ static int set_up(void **state)
 	memset(ends, 0, sizeof ends);
 	token = NULL;
 	ready = 0;
+	life = 0;
 	options = (struct clusterd_publisher_options)CLUSTERD_PUBLISHER_OPTIONS;
 	options.topic = "t";
 	options.unlisted = true;
@@ -137,6 +139,7 @@ static void subscribe_from(struct end *end, uint64_t from)
 	wanted.topic = "t";
 	wanted.address = clusterd_publisher_address(publisher);
 	wanted.from = from;
+	wanted.life = life;
 	wanted.came = came;
 	wanted.told = news_came;
 	wanted.context = end;
@@ -238,6 +241,7 @@ static void earlier_epochs_can_be_had_while_they_are_kept(void **state)
 {
 	(void)state;
 	options.kept_size = 1 << 20;
+	options.life = life = 77;
 	publish();
 	for (uint64_t time = 0; time < 10; time++) {
 		send_text(time, "x");
@@ -416,6 +420,73 @@ static void a_publisher_that_goes_on_is_followed_from_where_one_was(void **state
 	free(address);
 }
 
+static void epochs_before_the_first_of_a_continued_life_are_missed(void **state)
+{
+	(void)state;
+	options.life = life = 77;
+	options.kept_size = 1 << 20;
+	publish();
+	subscribe_from(&ends[0], 5);
+	life = 0;
+	subscribe(&ends[1]);
+	until(subscribers() == 2);
+	send_text(11, "b");
+	send_text(10, "a");
+	advance(12);
+	subscribe_from(&ends[2], 0);
+	until(ends[0].frontier == 12 && ends[1].frontier == 12 && ends[2].frontier == 12);
+	assert_string_equal(ends[0].text, "missed 5-10 10:a 11:b ");
+	assert_string_equal(ends[1].text, "10:a 11:b ");
+	assert_string_equal(ends[2].text, "missed 0-10 10:a 11:b ");
+}
+
+static void a_large_first_epoch_reaches_a_subscriber_that_resumes(void **state)
+{
+	static char block[100000];
+	(void)state;
+	options.life = life = 77;
+	options.queue_size = 1 << 18;
+	publish();
+	subscribe_from(&ends[0], 5);
+	until(subscribers() == 1);
+	for (int i = 0; i < 10; i++)
+		until(clusterd_publisher_send(publisher, 5, block, sizeof block, &error) == 0);
+	advance(6);
+	until(ends[0].frontier == 6);
+	assert_true(ends[0].messages == 10 && ends[0].missed == 0);
+}
+
+static void an_epoch_without_its_life_is_refused(void **state)
+{
+	struct clusterd_subscriber_options wanted = CLUSTERD_SUBSCRIBER_OPTIONS;
+	(void)state;
+	publish();
+	wanted.topic = "t";
+	wanted.address = clusterd_publisher_address(publisher);
+	wanted.from = 7;
+	wanted.came = came;
+	assert_int_equal(clusterd_subscriber_create(client, &wanted, &ends[0].subscriber, &error), CLUSTERD_ERR_INVALID);
+	wanted.size = offsetof(struct clusterd_subscriber_options, state_complete); /* as compiled against 0.11 */
+	assert_int_equal(clusterd_subscriber_create(client, &wanted, &ends[0].subscriber, &error), 0);
+}
+
+static void a_whole_epoch_counts_like_one_message(void **state)
+{
+	static char block[1000];
+	(void)state;
+	options.slow = CLUSTERD_SLOW_DISCONNECT;
+	options.queue_size = 1 << 18;
+	options.flags = CLUSTERD_WHOLE_EPOCHS;
+	publish();
+	subscribe(&ends[0]);
+	until(subscribers() == 1);
+	for (int i = 0; i < 20000; i++)
+		assert_int_equal(clusterd_publisher_send(publisher, 0, block, sizeof block, &error), 0);
+	advance(1);
+	until(ends[0].frontier == 1);
+	assert_true(ends[0].messages == 20000 && ends[0].lost == 0);
+}
+
 static void a_publisher_that_begins_anew_is_told_of(void **state)
 {
 	(void)state;
@@ -550,6 +621,10 @@ int main(void)
 		TEST(others_miss_nothing_when_one_goes),
 		TEST(who_pauses_rests_when_the_publisher_goes),
 		TEST(a_publisher_that_goes_on_is_followed_from_where_one_was),
+		TEST(epochs_before_the_first_of_a_continued_life_are_missed),
+		TEST(a_large_first_epoch_reaches_a_subscriber_that_resumes),
+		TEST(an_epoch_without_its_life_is_refused),
+		TEST(a_whole_epoch_counts_like_one_message),
 		TEST(a_publisher_that_begins_anew_is_told_of),
 		TEST(without_the_right_token_one_is_refused),
 		TEST(without_a_token_nothing_is_published_to_other_machines),

@@ -66,9 +66,9 @@ static const struct command_line commands[] = {
 			{
 				{"--schema", NULL, "TEXT", "require this schema"},
 				{"--wait", NULL, NULL, "wait for the topic to be published, without a time limit"},
-				{"--from", NULL, "[PUBLISHER:]EPOCH",
-                                 "start at this epoch of this publisher, if it still has it (default: new messages "
-                                 "only)"},
+				{"--from", NULL, "PUBLISHER:EPOCH",
+                                 "start at this epoch of this publisher, or with 0 at the first epoch of any publisher "
+                                 "(default: new messages only)"},
 				{"--markers", NULL, NULL, MARKERS_HELP},
 			},
 		.run = run_topic_subscribe,
@@ -136,6 +136,8 @@ static const struct command_line commands[] = {
                                  "run COMMAND for each request, which is its input; its output is the reply"},
 				{"--tagged", NULL, NULL,
                                  "keep COMMAND running; it reads lines \"ID REQUEST\", and prints lines \"ID REPLY\""},
+				{"--keeper", NULL, NULL,
+                                 "be one of several servers of this name; a caller gets one that it can reach"},
 				{"--schema", NULL, "TEXT", "description of the request and response format"},
 				{"--listen", NULL, "HOST:PORT",
                                  "address to listen on (default 127.0.0.1:0, a free local port)"},

@@ -6,9 +6,9 @@
 #include "producer.h"
 
 #include "base/memory.h"
+#include "client/client.h"
 #include "client/clusterd_streams.h"
-#include "client/own_allocation.h"
-#include "client/streams/publisher.h"
+#include "client/streams/audience.h"
 #include "base/text_file.h"
 
 #include <errno.h>
@@ -45,7 +45,9 @@ struct feeder {
 	bool interrupted;
 	msec stop_by; /* after an interrupt: when the command is killed, or when the wait for subscribers ends */
 	const char *epoch_line; /* NULL: none */
-	bool loading;           /* a collection refuses its subscribers until the first such line */
+	bool loading;           /* A collection has had no commit, and so has no state. */
+	bool loads_first;       /* It loads its state before it waits for subscribers. */
+	bool drops_unreachable;
 	size_t whole;           /* bytes of `input` up to the end of its last line */
 	size_t released;        /* bytes of `input` that may be taken */
 	size_t uncommitted;     /* changes of a collection since the last such line */
@@ -53,6 +55,13 @@ struct feeder {
 	size_t lines; /* of a collection, that were taken */
 	bool has_cr;  /* one of them has ended in CR */
 };
+
+static struct clusterd_publisher_figures figures_of(const struct feeder *feeder)
+{
+	struct clusterd_publisher_figures figures = CLUSTERD_PUBLISHER_FIGURES;
+	clusterd_publisher_figures(feeder->publisher, &figures);
+	return figures;
+}
 
 static void told(void *context, const struct clusterd_publisher_news *news)
 {
@@ -106,9 +115,11 @@ static int take_line(struct feeder *feeder, struct slice line)
 
 static int end_epoch(struct feeder *feeder)
 {
-	if (feeder->collection != NULL)
-		return clusterd_collection_commit(feeder->collection, NULL, &feeder->error);
-	return clusterd_publisher_advance(feeder->publisher, ++feeder->time, &feeder->error);
+	if (feeder->collection == NULL)
+		return clusterd_publisher_advance(feeder->publisher, ++feeder->time, &feeder->error);
+	int code = clusterd_collection_commit(feeder->collection, NULL, &feeder->error);
+	feeder->loading = feeder->loading && code != 0;
+	return code;
 }
 
 static bool source_has_ended(const struct feeder *feeder)
@@ -157,15 +168,17 @@ static int take_epoch_line(struct feeder *feeder)
 		return code;
 	feeder->lines++;
 	feeder->uncommitted = 0;
-	feeder->loading = false;
-	door_refuse(feeder->publisher->door, NULL);
 	return 0;
 }
 
-/* A collection that is loading has no subscribers to wait for. */
+static bool awaits_subscribers(const struct feeder *feeder)
+{
+	return feeder->awaited > 0 && !(feeder->loading && feeder->loads_first);
+}
+
 static bool may_take(const struct feeder *feeder)
 {
-	return feeder->name.was_listed && !feeder->blocked && (feeder->awaited == 0 || feeder->loading) && !feeder->failed;
+	return feeder->name.was_listed && !feeder->blocked && !awaits_subscribers(feeder) && !feeder->failed;
 }
 
 static void take_lines(struct feeder *feeder)
@@ -181,6 +194,10 @@ static void take_lines(struct feeder *feeder)
 		taken += line.size + 1;
 		feeder->open = feeder->epoch_line == NULL;
 	}
+	/* Without --epoch-line, an input that ends without a line is an empty state. */
+	if (feeder->loading && feeder->epoch_line == NULL && source_has_ended(feeder) && feeder->producer.exit_code == 0 &&
+	    !feeder->interrupted)
+		feeder->open = true;
 	if (feeder->open && code == 0) {
 		code = end_epoch(feeder);
 		feeder->open = code != 0;
@@ -263,7 +280,7 @@ static bool is_over(const struct feeder *feeder)
 {
 	if (feeder->failed || (feeder->producer.watch < 0 && timers_now() >= feeder->stop_by))
 		return true;
-	bool awaits = feeder->awaited > 0 && !feeder->loading && !feeder->interrupted && feeder->producer.exit_code == 0;
+	bool awaits = awaits_subscribers(feeder) && !feeder->interrupted && feeder->producer.exit_code == 0;
 	return source_has_ended(feeder) && !has_unsent_lines(feeder) && !awaits;
 }
 
@@ -297,7 +314,7 @@ static void feed(struct feeder *feeder)
 		if (feeder->producer.watch >= 0 && timers_now() >= feeder->stop_by)
 			kill_command(feeder);
 		/* A reader of the state alone leaves before the publisher tells of it. */
-		if (feeder->epoch_line != NULL && feeder->collection != NULL && feeder->publisher->admitted >= feeder->awaited)
+		if (feeder->awaited > 0 && feeder->loads_first && figures_of(feeder).admitted >= feeder->awaited)
 			feeder->awaited = 0;
 		find_lines(feeder);
 		if (may_take(feeder) && !feeder->interrupted)
@@ -343,7 +360,7 @@ static int end_stream(struct feeder *feeder, int timeout)
 	struct clusterd_publisher *publisher = feeder->publisher;
 	if (feeder->producer.exit_code != 0)
 		return clusterd_publisher_flush(publisher, timeout, &feeder->error);
-	if (publisher->options.drop_unreachable)
+	if (feeder->drops_unreachable)
 		return clusterd_publisher_finish(publisher, timeout, &feeder->error);
 	clusterd_publisher_advance(publisher, CLUSTERD_TIME_END, NULL);
 	int code = clusterd_publisher_flush(publisher, timeout, &feeder->error);
@@ -368,7 +385,7 @@ static void warn_of_unfinished_epoch(const struct feeder *feeder)
 	if (feeder->epoch_line != NULL && count > 0)
 		print_error("warning: dropped %zu line%s, because no line \"%s\" has followed", count,
 		            count == 1 ? "" : "s", feeder->epoch_line);
-	else if (feeder->loading && source_has_ended(feeder))
+	else if (feeder->epoch_line != NULL && feeder->loading && source_has_ended(feeder))
 		print_error("warning: the collection was never served, because the input had no line \"%s\"", feeder->epoch_line);
 }
 
@@ -393,15 +410,15 @@ static int finish(struct feeder *feeder, const char *topic)
 	int code = interrupt_close(feeder->interrupt);
 	if (!feeder->failed && !feeder->interrupted && end_stream(feeder, timeout) != 0)
 		feeder->failed = true;
-	if (feeder->publisher->absent > 0)
+	if (figures_of(feeder).absent > 0)
 		print_error("warning: %zu of the waiting subscribers did not connect within %d s, and may have missed lines",
-		            feeder->publisher->absent, AUDIENCE_WAIT_MS / 1000);
+		            figures_of(feeder).absent, AUDIENCE_WAIT_MS / 1000);
 	client_look_at_clock(feeder->client);
 	msec deadline = client_deadline(feeder->client, withdrawal_timeout_of(context));
 	/* The input may have ended before the news of a successor arrived. */
 	if (feeder->failed)
 		code = report_failure(context, &feeder->error);
-	else if (!feeder->interrupted && listing_is_replaced(feeder->publisher->listing, client_left(deadline)))
+	else if (!feeder->interrupted && clusterd_publisher_is_replaced(feeder->publisher, client_left(deadline)))
 		code = report_successor(&feeder->name);
 	if (clusterd_publisher_withdraw(feeder->publisher, client_left(deadline), &feeder->error) != 0)
 		warn_not_withdrawn(topic, &feeder->error);
@@ -440,8 +457,8 @@ static int publish(struct context *context, const struct arguments *arguments,
 	feeder.name.keeps_running = flag_given(arguments, "--keep-running");
 	options->topic = feeder.name.text;
 	options->schema = flag_value(arguments, "--schema");
-	options->allocation = client_own_allocation();
-	options->drop_unreachable = flag_given(arguments, "--drop-unreachable");
+	options->flags = feeder.epoch_line != NULL ? CLUSTERD_WHOLE_EPOCHS : 0;
+	options->drop_unreachable = feeder.drops_unreachable = flag_given(arguments, "--drop-unreachable");
 	options->told = told;
 	options->context = &feeder;
 	if (!read_slow(flag_value(arguments, "--slow"), &options->slow) ||
@@ -460,10 +477,8 @@ static int publish(struct context *context, const struct arguments *arguments,
 	}
 	if (code != 0)
 		return report_failure(context, &feeder.error);
-	feeder.publisher->whole_epochs |= feeder.epoch_line != NULL;
-	feeder.loading = collection && feeder.epoch_line != NULL;
-	if (feeder.loading)
-		door_refuse(feeder.publisher->door, "is still loading its state");
+	feeder.loading = collection;
+	feeder.loads_first = collection && (feeder.epoch_line != NULL || keeper);
 	feeder.interrupt = interrupt_open();
 	feed(&feeder);
 	return finish(&feeder, options->topic);

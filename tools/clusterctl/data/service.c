@@ -11,9 +11,7 @@
 #include "base/memory.h"
 #include "client/client.h"
 #include "client/clusterd_streams.h"
-#include "client/own_allocation.h"
 #include "client/streams/channel.h"
-#include "client/streams/service.h"
 #include "client/timers.h"
 
 #include <errno.h>
@@ -263,18 +261,18 @@ static int poll_timeout(const struct server *server)
 	return until > now ? (int)(until - now) : 0;
 }
 
-static void withdraw(struct server *server)
+/* `how` is clusterd_service_withdraw or clusterd_service_stop. */
+static void withdraw(struct server *server, typeof(clusterd_service_withdraw) *how)
 {
 	struct clusterd_error failure;
-	if (clusterd_service_withdraw(server->service, withdrawal_timeout_of(server->context), &failure) != 0)
+	if (how(server->service, withdrawal_timeout_of(server->context), &failure) != 0)
 		warn_not_withdrawn(server->name.text, &failure);
 }
 
 /* The command gets no signal yet, because it must answer the requests in progress. */
 static void begin_stop(struct server *server)
 {
-	service_begin_stop(server->service);
-	withdraw(server);
+	withdraw(server, clusterd_service_stop);
 	server->stop_by = timers_now() + server->child.grace;
 }
 
@@ -282,7 +280,7 @@ static bool has_stopped(const struct server *server)
 {
 	if (server->stop_by == MSEC_NEVER)
 		return false;
-	if ((!server->each && server->child.guard == 0) || (TAILQ_EMPTY(&server->asked) && !service_is_busy(server->service)))
+	if ((!server->each && server->child.guard == 0) || (TAILQ_EMPTY(&server->asked) && !clusterd_service_is_busy(server->service)))
 		return true;
 	if (timers_now() < server->stop_by)
 		return false;
@@ -323,7 +321,7 @@ static void serve(struct server *server)
 
 static int finish(struct server *server)
 {
-	withdraw(server);
+	withdraw(server, clusterd_service_withdraw);
 	while (!TAILQ_EMPTY(&server->waiting))
 		refuse(&server->waiting, TAILQ_FIRST(&server->waiting), "the service has stopped, and did not execute the request");
 	clusterd_service_destroy(server->service);
@@ -373,8 +371,7 @@ int run_service_announce(struct context *context, const struct arguments *argume
 	server.client = client_library(context->client);
 	options.topic = arguments->values[0];
 	options.schema = flag_value(arguments, "--schema");
-	/* An isolated task, which has no socket, may announce only for its own allocation. */
-	options.allocation = getenv("CLUSTERD_SOCKET") == NULL ? client_own_allocation() : 0;
+	options.keeper = flag_given(arguments, "--keeper");
 	options.called = called;
 	options.told = told;
 	options.context = &server;

@@ -8,7 +8,6 @@
 #include "base/utf8.h"
 #include "client/client.h"
 #include "client/clusterd_streams.h"
-#include "client/streams/subscriber.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -154,8 +153,11 @@ static void report_waiting(void *context)
 	struct link_base *base = &client_library(printer->context->client)->base;
 	struct clusterd_error why = {0};
 	int code = clusterd_subscriber_check(printer->markers.subscriber, &why);
-	if ((code == CLUSTERD_ERR_NOT_FOUND || code == CLUSTERD_ERR_EXPIRED) && strcmp(why.text, printer->waiting.text) != 0)
+	bool is_news = strcmp(why.text, printer->waiting.text) != 0;
+	if ((code == CLUSTERD_ERR_NOT_FOUND || code == CLUSTERD_ERR_EXPIRED) && is_news)
 		print_error("%s; waiting for a publisher", why.text);
+	else if (code == CLUSTERD_ERR_BUSY && is_news)
+		print_error("%s", why.text);
 	if (code == 0) {
 		printer->overdue_at = MSEC_NEVER;
 	} else if (base->now >= printer->overdue_at) {
@@ -180,7 +182,7 @@ static bool read_wanted(const char *word, int *ret_wanted)
 	return false;
 }
 
-/* Reads --from, which is EPOCH or PUBLISHER:EPOCH. */
+/* Reads --from, which is 0 or PUBLISHER:EPOCH. */
 static bool read_position(const char *word, struct clusterd_subscriber_options *options)
 {
 	const char *colon = strchr(word, ':');
@@ -192,15 +194,13 @@ static bool read_position(const char *word, struct clusterd_subscriber_options *
 			return false;
 		}
 	}
-	return parse_number(colon != NULL ? colon + 1 : word, "--from", &options->from);
-}
-
-static void report_unverified(const struct printer *printer, uint64_t from)
-{
-	markers_print(&printer->markers, "unverified", &(struct marker_field){"from", from}, 1);
-	if (from > 0)
-		print_error("warning: the publisher is unverified, so --from may skip the epochs of another one; "
-		            "pass PUBLISHER:EPOCH");
+	if (!parse_number(colon != NULL ? colon + 1 : word, "--from", &options->from))
+		return false;
+	if (colon != NULL || options->from == 0)
+		return true;
+	print_error("--from %s names no publisher, and each publisher numbers its own epochs; pass PUBLISHER:EPOCH, "
+	            "with the `publisher` of a message in JSON", word);
+	return false;
 }
 
 static int subscribe(struct context *context, const struct arguments *arguments,
@@ -218,15 +218,12 @@ static int subscribe(struct context *context, const struct arguments *arguments,
 	options->came = came;
 	options->told = told;
 	options->context = &printer;
+	printer.removes_items = options->collection && options->wanted != CLUSTERD_CHANGES && !flag_given(arguments, "--markers");
+	options->state_complete = printer.removes_items ? remove_gone_items : NULL;
 	if (clusterd_subscriber_create(client, options, &subscriber, &printer.error) != 0)
 		return report_failure(context, &printer.error);
 	markers_init(&printer.markers, context, arguments);
 	printer.markers.subscriber = subscriber;
-	printer.removes_items = options->collection && options->wanted != CLUSTERD_CHANGES && printer.markers.client == NULL;
-	if (printer.removes_items)
-		subscriber->state_complete = remove_gone_items;
-	if (options->from != CLUSTERD_FROM_NOW && options->life == 0)
-		report_unverified(&printer, options->from);
 	printer.timer = (struct timer){.call = report_waiting, .context = &printer};
 	printer.overdue_at = context->timeout_given ? client_clock(context->client) + context->timeout : MSEC_NEVER;
 	report_waiting(&printer);

@@ -1,0 +1,3 @@
+add_executable(library_streams data/library_streams.c)
+target_link_libraries(library_streams PRIVATE clusterd_example_flags libclusterd)
+clusterd_cluster_test(library_streams 120 $<TARGET_FILE:library_streams>)
