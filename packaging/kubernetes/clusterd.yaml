@@ -112,6 +112,12 @@ spec:
             - {name: clusterd, containerPort: 9189, protocol: TCP}
             - {name: gossip, containerPort: 9189, protocol: UDP}
             - {name: https, containerPort: 9180, protocol: TCP}
+          startupProbe: # a rollout goes on only when the cluster can lose another server
+            exec:
+              command: [clusterctl, --timeout, 2s, status, --wait]
+            timeoutSeconds: 3
+            periodSeconds: 3
+            failureThreshold: 1000000 # restarting would not help a server that waits for the others
           readinessProbe:
             exec:
               command: [clusterctl, --timeout, 2s, status]

@@ -13,7 +13,7 @@ namespaces_begin
 unset HTTP_PROXY HTTPS_PROXY http_proxy https_proxy
 patience=180
 cd "$work" || exit 1
-hosts old0 old1 old2 new0 new1 new2 worker
+hosts old0 old1 old2 new0 new1 new2 next0 next1 next2 worker
 
 # --- The control plane
 
@@ -34,7 +34,7 @@ kube-apiserver --etcd-servers http://127.0.0.1:2379 --bind-address $api --advert
 	--service-cluster-ip-range 10.96.0.0/24 &>api.log &
 until_true "the API server is ready" eval 'sleep 1 && kubectl get --raw /readyz &>/dev/null'
 kube-controller-manager --kubeconfig "$KUBECONFIG" --leader-elect=false --secure-port 0 --root-ca-file api.pem \
-	--controllers statefulset,endpointslice,serviceaccount,root-ca-cert-publisher &>controllers.log &
+	--controllers statefulset,deployment,replicaset,endpointslice,serviceaccount,root-ca-cert-publisher &>controllers.log &
 kubectl create namespace shop >/dev/null
 kubectl label namespace shop pod-security.kubernetes.io/{enforce,warn}=restricted >/dev/null
 kubectl create -f - >/dev/null <<<'{"apiVersion": "v1", "kind": "Node", "metadata": {"name": "machine"}}'
@@ -83,16 +83,19 @@ run_pod() { # POD HOST
 		sed "s/\$(POD_NAME)/$1/; s/\$(POD_IP)/$(address_in "$2")/; s/\$(NAMESPACE)/shop/g; s#/run/secrets/clusterd/secret#$secret#")"
 	# Like the container, it has no capabilities.
 	KUBERNETES_SERVICE_HOST=$api KUBERNETES_SERVICE_PORT=6443 launch "$2" setpriv --no-new-privs --bounding-set -all \
-		"$CLUSTERD" --data-dir "$work/$1" --kubernetes-mount "$work/$1.mount" "${arguments[@]}" &>>"$1.log" &
+		"$CLUSTERD" --data-dir "$work/$1" --kubernetes-mount "$work/$1.mount" --remove-replaced 20s "${arguments[@]}" &>>"$1.log" &
 	pid_of[$1]=$!
 	set_status "$1" "$2" False
 }
-is_ready() { # POD
+passes() { # POD PROBE
 	local probe
-	read -ra probe <<<"$(field_of "$1" 'readinessProbe.exec.command[*]')"
+	read -ra probe <<<"$(field_of "$1" "$2.exec.command[*]")"
 	CLUSTERD_DATA_DIR=$work/$1 "$CLUSTERCTL" "${probe[@]:1}" &>/dev/null
 }
-await_ready() { until_true "$1 passes its readiness probe" is_ready "$1" && set_status "$1" "$2" True; } # POD HOST
+await_ready() { # POD HOST
+	for probe in startupProbe readinessProbe; do until_true "$1 passes its $probe" passes "$1" $probe; done
+	set_status "$1" "$2" True
+}
 delete_pod() { stop_member "$1" && kubectl delete pod "$1" --grace-period 0 --force &>/dev/null; }
 
 for n in 0 1 2; do run_pod clusterd-$n old$n; done
@@ -146,5 +149,34 @@ for n in 0 1 2; do await_ready clusterd-$n new$n; done
 until_true "the servers find each other at their new addresses" all_see 3 alive clusterd-{0,1,2}
 until_true "and so does the service" eval 'finds_service && ! grep -q "^$(address_in old0) " hosts'
 same "the worker's token and its cluster are still there" "$(run_worker "$url") $(of clusterd-1 workflow count)" "42 3"
+
+# --- A Deployment replaces the servers one at a time, under new names
+
+kubectl get statefulset clusterd -o json | python3 -c '
+import json, sys
+spec = json.load(sys.stdin)["spec"]
+pod = spec["template"]
+pod["metadata"]["labels"]["owner"] = "deployment"
+pod["spec"]["volumes"].append({"name": "data", "emptyDir": {}})
+json.dump({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "next"},
+           "spec": {"replicas": 3, "selector": {"matchLabels": pod["metadata"]["labels"]}, "template": pod}}, sys.stdout)
+' | kubectl create -f - >/dev/null
+has_new_pods() {
+	sleep 0.5 && read -ra pods <<<"$(kubectl get pods -l owner=deployment -o 'jsonpath={.items[*].metadata.name}')"
+	[ ${#pods[@]} = 3 ]
+}
+until_true "the Deployment has its pods" has_new_pods
+for n in 0 1 2; do
+	# The first server starts after its predecessor has stopped, and the others before that.
+	[ $n != 0 ] || delete_pod clusterd-$n
+	run_pod "${pods[n]}" next$n
+	await_ready "${pods[n]}" next$n
+	[ $n = 0 ] || delete_pod clusterd-$n
+done
+only_new_members() { sleep 0.5 && of "${pods[0]}" sql "SELECT count(*), sum(name GLOB 'next-*') FROM node" | grep -qE '^ *3 +3 *$'; }
+until_true "the old members are removed" only_new_members
+until_true "the new servers have all votes" voters_are 3 "${pods[0]}"
+kill_member "${pods[2]}"
+same "the cluster has its data, and survives the loss of another server" "$(of "${pods[0]}" --timeout 1m workflow count)" 3
 exec 2>/dev/null # The shell would list each server that the clean-up kills.
 finish
