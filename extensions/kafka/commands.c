@@ -10,7 +10,8 @@
 
 /* Each command comes before the members that only it takes. */
 enum { START, ARGUMENTS, LABELS, PRIORITY, SIGNAL, INSTANCE, KEY, VALUE, CANCEL, ID, MEMBERS };
-static const char *const names[] = {"start", "arguments", "labels", "priority", "signal", "instance", "key", "value", "cancel", "id", NULL};
+static const char *const names[] = {"start", "arguments", "labels", "priority", "signal", "instance",
+                                    "key",   "value",     "cancel", "id",       NULL};
 
 #define ID_MAX_BYTES 200    /* leaves room for a prefix in an idempotency key */
 #define NAME_MAX_BYTES 2048 /* above the cluster's limits, and far below the size of a request */
@@ -85,7 +86,8 @@ static bool read_priority(struct slice value, int *ret_priority)
 {
 	bool is_negative = value.size != 0 && value.data[0] == '-';
 	uint64_t size = 0;
-	if (value.size != 0 && !value_integer((struct slice){value.data + is_negative, value.size - is_negative}, &size))
+	if (value.size != 0 &&
+	    !value_integer((struct slice){value.data + is_negative, value.size - is_negative}, &size))
 		return false;
 	size = size < INT_MAX ? size : INT_MAX;
 	*ret_priority = is_negative ? -(int)size : (int)size;

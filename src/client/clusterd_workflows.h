@@ -23,10 +23,11 @@ struct clusterd_start_options {
 	const char *signal;
 	const char *signal_key;
 	const char *signal_value;
-	uint64_t version; /* of the workflow; 0: the newest */
+	uint64_t version;   /* of the workflow; 0: the newest */
 	const char *labels; /* a JSON object of strings; NULL: none */
 };
-#define CLUSTERD_START_OPTIONS {sizeof(struct clusterd_start_options), NULL, 0, 0, NULL, 0, 0, NULL, NULL, NULL, 0, NULL}
+#define CLUSTERD_START_OPTIONS \
+	{sizeof(struct clusterd_start_options), NULL, 0, 0, NULL, 0, 0, NULL, NULL, NULL, 0, NULL}
 
 /* Like clusterd_workflow_start. Initialize `options` with CLUSTERD_START_OPTIONS. */
 int clusterd_workflow_start_with(struct clusterd_client *client, const char *workflow, const char *arguments,

@@ -138,9 +138,7 @@ static int check(const struct clusterd_subscriber_options *options, struct error
 		                 options->wanted);
 	if (options->life != 0 && (options->from == CLUSTERD_FROM_NOW || options->collection || options->keeper))
 		return error_set(error, ERR_INVALID, "the subscriber option `life` requires `from` and a stream");
-	/* A program whose options end before `state_complete` was built for release 0.11, which allowed this. */
-	if (options->life == 0 && options->from != 0 && options->from != CLUSTERD_FROM_NOW &&
-	    options->size > offsetof(struct clusterd_subscriber_options, state_complete))
+	if (options->life == 0 && options->from != 0 && options->from != CLUSTERD_FROM_NOW)
 		return error_set(error, ERR_INVALID,
 		                 "the subscriber option `from` above 0 requires `life`, because each publisher numbers "
 		                 "its own epochs; save clusterd_subscriber_life with the epoch");

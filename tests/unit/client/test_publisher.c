@@ -466,8 +466,6 @@ static void an_epoch_without_its_life_is_refused(void **state)
 	wanted.from = 7;
 	wanted.came = came;
 	assert_int_equal(clusterd_subscriber_create(client, &wanted, &ends[0].subscriber, &error), CLUSTERD_ERR_INVALID);
-	wanted.size = offsetof(struct clusterd_subscriber_options, state_complete); /* as compiled against 0.11 */
-	assert_int_equal(clusterd_subscriber_create(client, &wanted, &ends[0].subscriber, &error), 0);
 }
 
 static void a_whole_epoch_counts_like_one_message(void **state)

@@ -117,8 +117,9 @@ static void choose_workflow(struct fork *fork, struct buffer *args, struct error
 	assert(own != NULL);
 	if (fork->from == 0 || own->duties != NULL)
 		fork->workflow = operation_resolve(fork->machine, &start, own->kind, args, why_not_newest);
-	if (fork->workflow != NULL && definition_can_start(fork->workflow) && (fork->from == 0 || (fork->workflow->duties != NULL &&
-	                                                   (fork->workflow->step == NULL) == (own->step == NULL))))
+	if (fork->workflow != NULL && definition_can_start(fork->workflow) &&
+	    (fork->from == 0 ||
+	     (fork->workflow->duties != NULL && (fork->workflow->step == NULL) == (own->step == NULL))))
 		return;
 	fork->workflow = own;
 	buffer_clear(args);

@@ -330,7 +330,8 @@ static bool check_startable(const struct request *request, const struct definiti
 		               definition_kind_name(definition->kind));
 	else if (caller != nullptr && (token_role_is_scoped(caller->role) || caller->role == TOKEN_ROLE_LINK))
 		request_refuse(request, ERR_DENIED,
-		               "permission denied: %s is a process, and a scoped token or a link starts only workflows", name);
+		               "permission denied: %s is a process, and a scoped token or a link starts only workflows",
+		               name);
 	else
 		return request_supported(request, FEATURE_LONE_STEPS, "starting a process by itself");
 	return false;
@@ -344,7 +345,8 @@ void request_start(const struct request *request)
 	                                                  body->version);
 	if (workflow == NULL)
 		request_unknown(request, "workflow", name, body->version);
-	else if (check_startable(request, workflow) && check_stored_options(request) && check_debounce_and_many(request) && check_start_options(request))
+	else if (check_startable(request, workflow) && check_stored_options(request) &&
+	         check_debounce_and_many(request) && check_start_options(request))
 		(is_many(request) ? propose_starts : propose_start)(request, workflow);
 }
 
