@@ -144,6 +144,20 @@ void clusterd_extension_stats(const struct clusterd_extension *extension, struct
  * struct clusterd_node are valid until the current callback returns. */
 struct clusterd_node *clusterd_extension_nodes(const struct clusterd_extension *extension, size_t *ret_count);
 
+/* Sets a value on this member, or deletes it if `value` is NULL. Gossip spreads it, and every client that can list the
+ * members sees it as EXTENSION.KEY in `values`, apart from the tags. It is deleted when the extension stops, or if the
+ * node needs the room for its own state.
+ *
+ * CLUSTERD_ERR_INVALID: the key is not a name like that of a service, or the value is not UTF-8. CLUSTERD_ERR_LIMIT:
+ * EXTENSION.KEY has more than 60 bytes, the extensions of this node would have more than 8 values or 256 bytes of such
+ * names and values, or the node's tags leave no room. Deleting a value that is not set succeeds. */
+int clusterd_extension_set_value(struct clusterd_extension *extension, const char *key, const char *value,
+                                 struct clusterd_error *error);
+/* Returns the value that the extension `owner`, or with NULL this extension, has set on the member `node`, or with 0 on
+ * this one. Returns NULL if there is none. It is valid until the current callback returns. A member watch reports changes. */
+const char *clusterd_extension_value(const struct clusterd_extension *extension, uint64_t node, const char *owner,
+                                     const char *key);
+
 /* Selects other live nodes for a consistency level: "none", "one", "two", "three", "quorum", "local_quorum",
  * "each_quorum" or "all". Quorums and "all" are counted over the live members. `ret_ids` is for clusterd_free.
  * CLUSTERD_ERR_BUSY: too few nodes are live; CLUSTERD_ERR_INVALID: there is no such level. */

@@ -148,6 +148,7 @@ void resources_finish_work(struct clusterd_extension *extension);
 void resources_release(struct clusterd_extension *extension);
 
 /* members.c */
+void members_delete_values(struct clusterd_extension *extension);
 int members_check_callable(const struct extensions *runtime, uint64_t id, struct clusterd_error *error);
 const char *members_name(const struct extensions *runtime, uint64_t id);
 

@@ -303,6 +303,8 @@ static void destroy(struct clusterd_extension *extension)
 		log_write(LOG_INFO, "extension", "stopped %s", extension->name);
 	}
 	resources_release(extension);
+	if (extension->library != NULL) /* A failed record has none, and may have the name of one that runs. */
+		members_delete_values(extension);
 	if (extension->library != NULL) {
 		dlclose(extension->library);
 		resident_note(extension);

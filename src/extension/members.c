@@ -1,9 +1,15 @@
 /* Membership and node selection for extensions, read from the node's gossip state. */
 #include "extension/internal.h"
 
+#include "base/utf8.h"
 #include "client/selector.h"
 
 #include <inttypes.h>
+
+/* These limits apply to all extensions of a node together. A member's whole state must fit into one datagram. */
+constexpr size_t VALUES_MAX = 8;
+constexpr size_t VALUE_BYTES_MAX = 256;
+constexpr size_t PREFIX_SIZE = sizeof GOSSIP_KEY_EXTENSION - 1;
 
 static const struct gossip *gossip_of(const struct clusterd_extension *extension)
 {
@@ -77,6 +83,73 @@ struct clusterd_node *clusterd_extension_nodes(const struct clusterd_extension *
 	}
 	*ret_count = count;
 	return nodes;
+}
+
+static bool has_room(const struct clusterd_extension *extension, struct slice key, const char *value)
+{
+	struct gossip_member self = {};
+	size_t count = 1;
+	size_t bytes = key.size - PREFIX_SIZE + strlen(value);
+	gossip_find(gossip_of(extension), extension->runtime->node_id, &self);
+	for (size_t i = 0; i < self.pair_count; i++) {
+		const struct gossip_pair *pair = &self.pairs[i];
+		if (gossip_key_has_prefix(pair->key, GOSSIP_KEY_EXTENSION) && !slice_equal(pair->key, key)) {
+			count++;
+			bytes += pair->key.size - PREFIX_SIZE + pair->value.size;
+		}
+	}
+	return key.size <= GOSSIP_KEY_MAX && count <= VALUES_MAX && bytes <= VALUE_BYTES_MAX;
+}
+
+int clusterd_extension_set_value(struct clusterd_extension *extension, const char *key, const char *value,
+                                 struct clusterd_error *error)
+{
+	if (!rpc_is_name(slice_of(key)) || (value != NULL && !utf8_is_text(slice_of(value))))
+		return clusterd_error_set(
+			error, CLUSTERD_ERR_INVALID,
+			"a key must consist of letters, digits, '_', '-' and '.', and a value of UTF-8");
+	char *name = mem_format(GOSSIP_KEY_EXTENSION "%s.%s", extension->name, key);
+	int code = value == NULL || has_room(extension, slice_of(name), value)
+	                   ? node_set_extension_pair(extension->runtime->node, slice_of(name), value)
+	                   : ERR_LIMIT;
+	mem_free(name);
+	if (code == 0 || code == ERR_NOT_FOUND)
+		return 0;
+	if (code != ERR_LIMIT)
+		return clusterd_error_set(error, code, "cannot set %s, because the node is stopping", key);
+	return clusterd_error_set(
+		error, code,
+		"cannot set %s.%s: a name may have %zu bytes, and the extensions of a node %zu values "
+		"of %zu bytes in all, if its tags leave that room",
+		extension->name, key, GOSSIP_KEY_MAX - PREFIX_SIZE, VALUES_MAX, VALUE_BYTES_MAX);
+}
+
+const char *clusterd_extension_value(const struct clusterd_extension *extension, uint64_t node, const char *owner,
+                                     const char *key)
+{
+	struct gossip_member member;
+	struct slice value;
+	char *name = mem_format(GOSSIP_KEY_EXTENSION "%s.%s", owner != NULL ? owner : extension->name, key);
+	bool is_set = gossip_find(gossip_of(extension), node != 0 ? node : extension->runtime->node_id, &member) &&
+	              gossip_value(&member, name, &value);
+	mem_free(name);
+	return is_set ? arena_string(&extension->runtime->strings, value) : NULL;
+}
+
+/* Each deletion replaces the member's pairs, so this copies the keys first. */
+void members_delete_values(struct clusterd_extension *extension)
+{
+	struct gossip_member self = {};
+	const char *keys[GOSSIP_PAIRS_MAX];
+	size_t count = 0;
+	char *prefix = mem_format(GOSSIP_KEY_EXTENSION "%s.", extension->name);
+	gossip_find(gossip_of(extension), extension->runtime->node_id, &self);
+	for (size_t i = 0; i < self.pair_count; i++)
+		if (gossip_key_has_prefix(self.pairs[i].key, prefix))
+			keys[count++] = arena_string(&extension->runtime->strings, self.pairs[i].key);
+	for (size_t i = 0; i < count; i++)
+		node_set_extension_pair(extension->runtime->node, slice_of(keys[i]), NULL);
+	mem_free(prefix);
 }
 
 static int select_by_datacenter(void *context, const char *level, const struct clusterd_node *nodes, size_t count,

@@ -36,6 +36,8 @@ struct gossip_shared;
 #define GOSSIP_KEY_ROLE "role"
 #define GOSSIP_KEY_DATACENTER "datacenter"
 #define GOSSIP_KEY_TAG "tag." /* and its name */
+/* The name of an extension, a dot and its key follow this prefix. These pairs give way when the node needs their room. */
+#define GOSSIP_KEY_EXTENSION "ext."
 #define GOSSIP_KEY_CPU "cpu" /* thousandths of a processor that it has for tasks */
 #define GOSSIP_KEY_MEMORY "memory" /* bytes of them */
 #define GOSSIP_KEY_PORTS "ports" /* LOW-HIGH */
@@ -197,6 +199,7 @@ bool gossip_find_name(const struct gossip *gossip, const char *name, struct goss
 /* The one with the next higher id; 0: the first. false: there is none. */
 bool gossip_next(const struct gossip *gossip, uint64_t id, struct gossip_member *ret_member);
 /* The value of a member's key; false: it has none. */
+bool gossip_key_has_prefix(struct slice key, const char *prefix); /* and is longer than it */
 bool gossip_value(const struct gossip_member *member, const char *key, struct slice *ret_value);
 bool gossip_is_live(const struct gossip_member *member); /* alive or suspect */
 uint64_t gossip_sequence(const struct gossip *gossip);   /* of the last change */

@@ -41,6 +41,11 @@ bool gossip_next(const struct gossip *gossip, uint64_t id, struct gossip_member 
 	return true;
 }
 
+bool gossip_key_has_prefix(struct slice key, const char *prefix)
+{
+	return key.size > strlen(prefix) && memcmp(key.data, prefix, strlen(prefix)) == 0;
+}
+
 bool gossip_value(const struct gossip_member *member, const char *key, struct slice *ret_value)
 {
 	for (size_t i = 0; i < member->pair_count; i++) {

@@ -72,6 +72,18 @@ static int change(struct gossip *gossip, struct gossip_pair pair)
 	return ERR_LIMIT;
 }
 
+/* The cluster relies on what a node says of itself, so no extension may keep it from saying that. */
+static bool drop_extension_pair(struct gossip *gossip)
+{
+	struct profile *profile = profile_hold(record_of(gossip, gossip->self)->profile);
+	bool has_dropped = false;
+	for (size_t i = 0; i < profile->live_count && !has_dropped; i++)
+		has_dropped = gossip_key_has_prefix(profile->pairs[i].key, GOSSIP_KEY_EXTENSION) &&
+		              own_delete(gossip, profile->pairs[i].key) == 0;
+	profile_release(profile);
+	return has_dropped;
+}
+
 int own_set(struct gossip *gossip, struct slice key, struct slice value)
 {
 	if (!gossip_key_valid(key))
@@ -81,7 +93,11 @@ int own_set(struct gossip *gossip, struct slice key, struct slice value)
 	const struct gossip_pair *pair = find_pair(record_of(gossip, gossip->self)->profile, key);
 	if (pair != NULL && !pair->deleted && slice_equal(pair->value, value))
 		return 0;
-	return change(gossip, (struct gossip_pair){.key = key, .value = value});
+	int code;
+	do
+		code = change(gossip, (struct gossip_pair){.key = key, .value = value});
+	while (code == ERR_LIMIT && !gossip_key_has_prefix(key, GOSSIP_KEY_EXTENSION) && drop_extension_pair(gossip));
+	return code;
 }
 
 int own_delete(struct gossip *gossip, struct slice key)

@@ -1,11 +1,20 @@
-/* Read-only access to a node's membership, for the extension runtime. */
+/* Access to a node's membership, for the extension runtime. */
 #include "node/member_view.h"
 
 #include "node/cluster/cluster.h"
 
-/* RPC came with this version of the state machine. Each member gossips the highest version that it knows. */
+#include <assert.h>
 
 const struct gossip *node_gossip(const struct node *node)
 {
 	return node->gossip;
+}
+
+int node_set_extension_pair(struct node *node, struct slice key, const char *value)
+{
+	assert(gossip_key_has_prefix(key, GOSSIP_KEY_EXTENSION));
+	if (node->failed)
+		return ERR_CLOSED;
+	return cluster_change(node, value != NULL ? GOSSIP_SET : GOSSIP_DELETE, key,
+	                      slice_of(value != NULL ? value : ""));
 }

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Node selection, statistics, the member watch and the clock, on two data centres of three nodes.
+# Node selection, statistics, the member watch, the values of members and the clock, on two data centres of three nodes.
 # shellcheck disable=SC2154 # variables of the sourced files
 . "$(dirname "$0")/probe_lib.sh"
 export CLUSTERD_EXTENSION=probe
@@ -37,6 +37,28 @@ same "an extension's own selector" "$(probe e1 select w2 1)" "w2=1"
 refused "and its error" 1 "the selector found no all" probe e1 select all 1
 probe e1 selector default >/dev/null
 has "agents serve RPC" "$(of w1 rpc call --node w2 probe self)" "w2 w "
+
+row_of() { of e1 member list -o jsonl | grep "\"name\":\"$1\""; }
+values_are() { [ "$(row_of e2 | sed 's/.*"values"://')" = "$1}" ]; }
+id=$(row_of e2 | field id)
+same "an extension sets values" "$(probe e2 set load 7) $(probe e2 set tag.only-selected yes)" "done done"
+until_true "gossip spreads them" values_are '{"probe.load":"7","probe.tag.only-selected":"yes"}'
+has "and none becomes a tag" "$(row_of e2)" '"tags":{},'
+same "extensions read them" "$(probe e1 value "$id" load) $(probe e2 value 0 load probe) $(probe e1 value "$id" load other)" "7 7 unset"
+same "a value is deleted, also twice" "$(probe e2 set tag.only-selected) $(probe e2 set tag.only-selected)" "done done"
+until_true "gossip spreads that" values_are '{"probe.load":"7"}'
+has "a key is a name" "$(probe e2 set a/b v)" "a key must consist of"
+has "a value is text" "$(printf 'k \xff' | of e2 rpc call probe set -)" "a value of UTF-8"
+has "the bytes are limited" "$(probe e2 set k "$(printf %0239d 0)")" "256 bytes"
+same "up to the last one" "$(probe e2 set k "$(printf %0238d 0)") $(probe e2 set k)" "done done"
+for key in 2 3 4 5 6 7 8; do same "value $key fits" "$(probe e2 set $key v)" "done"; done
+has "the number is limited" "$(probe e2 set 9 v)" "8 values"
+same "but a value can be replaced" "$(probe e2 set 8 w)" "done"
+of e2 extension unload probe >/dev/null
+until_true "they vanish when the extension is unloaded" values_are '{}'
+refused "a start fails after it has set a value" 1 "asked to fail" of e2 extension load probe start=fail
+of e2 extension load probe >/dev/null
+same "which vanishes too" "$(probe e2 value 0 early)" unset
 
 kill_member w1
 check_stats "after a crash" "5 1 2"

@@ -212,6 +212,24 @@ static void run_self(const struct command *command)
 	       clusterd_extension_directory(probe), clusterd_extension_is_leader(probe), value != NULL ? value : "");
 }
 
+/* KEY [VALUE] */
+static void run_set(const struct command *command)
+{
+	struct clusterd_error error = {0, "done"};
+	const char *value = command->words[1][0] != '\0' ? command->words[1] : NULL;
+	clusterd_extension_set_value(probe, command->words[0], value, &error);
+	answer(command->request->call, "%s", error.text);
+}
+
+/* NODE_ID KEY [OWNER] */
+static void run_value(const struct command *command)
+{
+	const char *value = clusterd_extension_value(probe, strtoull(command->words[0], NULL, 10),
+	                                             command->words[2][0] != '\0' ? command->words[2] : NULL,
+	                                             command->words[1]);
+	answer(command->request->call, "%s", value != NULL ? value : "unset");
+}
+
 /* The clock */
 
 static void *take_stamps(void *context)
@@ -358,6 +376,7 @@ static void serve(void *context, const struct clusterd_rpc_message *request)
 		{"block", run_block},     {"signal", run_signal},
 		{"history", run_history}, {"flood", run_flood},
 		{"upload", run_upload},   {"download", run_download},
+		{"set", run_set},         {"value", run_value},
 	};
 	struct command command = {.request = request};
 	char text[256];
@@ -394,6 +413,7 @@ static int start(struct clusterd_extension *extension, void **ret_state, struct 
 		raise(SIGKILL); /* Unlike a real fault, this leaves no core file. */
 	if (mode == NULL)
 		return 0;
+	clusterd_extension_set_value(extension, "early", "yes", NULL);
 	clusterd_timer_set(clusterd_timer_create(extension, must_not_fire, NULL), 0);
 	clusterd_rpc_call(extension, 0, "probe", "echo", NULL, 0, 1, timed_call_ended, NULL);
 	return clusterd_error_set(error, CLUSTERD_ERR_INVALID, "asked to fail");

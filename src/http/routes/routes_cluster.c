@@ -333,7 +333,7 @@ static void get_snapshot(struct exchange *exchange)
 	"Member{id:integer,name:string,role:" NODE_ROLE_SHAPE ",address:string,"         \
 	"datacenter:string,state:string,seat:string,"                                    \
 	"leader:boolean,generation:integer,tags:{*:string},drain:string,version:string," \
-	"memory_limits:string,network:string}"
+	"memory_limits:string,network:string,values:{*:string}}"
 #define MEMBER_NAME PATH("name", AS_TEXT, "The name or id of the member", .field = "member")
 
 /* clang-format off */

@@ -156,5 +156,7 @@ bool old_nodes_refuse_frame(const struct node *node, uint64_t sender);
 /* versions.c */
 /* The highest state machine version that a member supports. Agents report it since version 3; 0: not reported. */
 uint32_t versions_of_member(const struct gossip_member *member);
+/* Changes what this node says of itself. `kind` is GOSSIP_SET or GOSSIP_DELETE. */
+int cluster_change(struct node *node, enum gossip_event_kind kind, struct slice key, struct slice value);
 
 #endif

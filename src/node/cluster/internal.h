@@ -113,8 +113,6 @@ void cluster_say_last(struct node *node, const char *key,
 struct node_use;
 bool cluster_has_successor(const struct node *node, const struct node_use *use); /* a live member has its name */
 bool roster_is_removed(const struct node *node, uint64_t id); /* its row goes when its tasks have ended */
-int cluster_change(struct node *node, enum gossip_event_kind kind, struct slice key,
-                   struct slice value); /* GOSSIP_SET, GOSSIP_DELETE */
 /* Makes the identity durable; cluster_identified follows when it is. */
 void cluster_save_identity(struct node *node);
 /* The identity says of which cluster this node is: from now on it takes part. */

@@ -80,19 +80,24 @@ static struct slice value_of(const struct gossip_member *member, const char *key
 	return value;
 }
 
-void cluster_print_tags(struct buffer *out, const struct gossip_member *member)
+static void print_pairs(struct buffer *out, const struct gossip_member *member, const char *kind)
 {
-	size_t prefix = strlen(GOSSIP_KEY_TAG);
+	size_t prefix = strlen(kind);
 	struct json_writer json = {.out = out};
 	json_begin_object(&json, NULL);
 	for (size_t i = 0; i < member->pair_count; i++) {
 		struct slice key = member->pairs[i].key;
-		if (key.size <= prefix || memcmp(key.data, GOSSIP_KEY_TAG, prefix) != 0)
+		if (!gossip_key_has_prefix(key, kind))
 			continue;
 		json_write_key(&json, (struct slice){key.data + prefix, key.size - prefix});
 		json_write_slice(&json, NULL, member->pairs[i].value);
 	}
 	json_end_object(&json);
+}
+
+void cluster_print_tags(struct buffer *out, const struct gossip_member *member)
+{
+	print_pairs(out, member, GOSSIP_KEY_TAG);
 }
 
 struct address_search {
@@ -140,6 +145,7 @@ static void print_unknown(const struct node *node, uint64_t leader, struct json_
 		json_write_string(json, "memory_limits", "");
 		json_write_string(json, "network", "");
 		json_write_string(json, "version", "unknown");
+		json_write_raw(json, "values", SLICE("{}"));
 		json_end_object(json);
 	}
 }
@@ -180,6 +186,9 @@ void cluster_print_members(struct node *node, uint64_t leader, struct buffer *ou
 		json_write_slice(&json, "network",
 		                 has_networks ? value_of(&member, KEY_NETWORK) : SLICE("unavailable"));
 		json_write_slice(&json, "version", release_of_member(&member));
+		json_write_key(&json, SLICE("values"));
+		print_pairs(out, &member, GOSSIP_KEY_EXTENSION);
+		json.comma = true;
 		json_end_object(&json);
 	}
 	print_unknown(node, leader, &json);

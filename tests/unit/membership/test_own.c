@@ -229,6 +229,23 @@ static void what_a_node_says_from_the_start_its_first_message_tells(void **state
 	assert_true(has(1, 2, GOSSIP_KEY_DATACENTER, "east"));
 }
 
+static void pairs_of_extensions_give_way_to_those_of_the_node(void **state)
+{
+	char key[24];
+	int count = 0;
+	(void)state;
+	fixture_cluster(&fixture, 2);
+	do
+		snprintf(key, sizeof key, GOSSIP_KEY_EXTENSION "x.%02d", count++);
+	while (set(2, key, "v") == 0);
+	assert_true(has(2, 2, GOSSIP_KEY_EXTENSION "x.00", "v"));
+	assert_int_equal(set(2, "admin-only", "1"), 0);
+	fixture_run(&fixture, 1000);
+	assert_true(has(1, 2, "admin-only", "1"));
+	assert_true(lacks(1, 2, GOSSIP_KEY_EXTENSION "x.00"));
+	assert_true(has(1, 2, GOSSIP_KEY_EXTENSION "x.01", "v"));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -237,6 +254,7 @@ int main(void)
 		TEST(setting_what_is_set_changes_nothing),
 		TEST(pairs_are_in_order_of_their_keys),
 		TEST(what_is_too_much_is_refused),
+		TEST(pairs_of_extensions_give_way_to_those_of_the_node),
 		TEST(a_member_that_says_all_it_may_fits_in_every_datagram),
 		TEST(tombstones_that_take_the_room_go_before_their_time),
 		TEST(a_node_paused_past_the_tombstones_resets_and_converges),
