@@ -18,6 +18,7 @@ enum statement {
 	FIND,
 	SCAN,
 	SCAN_ALL,
+	SCAN_NAMES,
 	STORE,
 	EXPIRED,
 	REMOVE,
@@ -38,6 +39,7 @@ static const char *const statement_texts[STATEMENT_COUNT] = {
 	[SAVE_CHECKSUM] = "REPLACE INTO checksums VALUES (?1, ?2)",
 	[SCAN] = "SELECT " VERSION_COLUMNS ", NULL FROM records WHERE bucket = ?1 AND name > ?2 ORDER BY name",
 	[SCAN_ALL] = "SELECT " VERSION_COLUMNS ", NULL FROM records",
+	[SCAN_NAMES] = "SELECT " VERSION_COLUMNS ", NULL FROM records WHERE name >= ?2 ORDER BY name",
 	[STORE] = "REPLACE INTO records VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
 	[EXPIRED] = "SELECT " VERSION_COLUMNS ", NULL FROM records WHERE deleted AND timestamp <= ?1 LIMIT 1",
 	[REMOVE] = "DELETE FROM records WHERE bucket = ?1 AND name = ?2",
@@ -59,6 +61,7 @@ static const char schema[] =
 	" BEGIN DELETE FROM checksums WHERE name = new.name; END;"
 	"CREATE TRIGGER IF NOT EXISTS removed AFTER DELETE ON records"
 	" BEGIN DELETE FROM checksums WHERE name = old.name; END;"
+	"CREATE INDEX IF NOT EXISTS names ON records (name);"
 	"CREATE INDEX IF NOT EXISTS tombstones ON records (timestamp) WHERE deleted; COMMIT";
 
 struct replica {
@@ -478,6 +481,14 @@ struct span replica_damaged(const struct replica *replica)
 void replica_scan(struct replica *replica, uint32_t bucket, struct span after, record_visitor *visit, void *context)
 {
 	sqlite3_stmt *statement = prepare_at(replica, SCAN, bucket, after);
+	for (struct record record; next_record(replica, statement, &record);)
+		if (!visit(context, &record))
+			break;
+}
+
+void replica_scan_names(struct replica *replica, struct span from, record_visitor *visit, void *context)
+{
+	sqlite3_stmt *statement = prepare_at(replica, SCAN_NAMES, 0, from);
 	for (struct record record; next_record(replica, statement, &record);)
 		if (!visit(context, &record))
 			break;

@@ -88,6 +88,8 @@ bool replica_find(struct replica *replica, struct span name, bool with_value, st
  * and without their values, until it returns false. */
 typedef bool record_visitor(void *context, const struct record *record);
 void replica_scan(struct replica *replica, uint32_t bucket, struct span after, record_visitor *visit, void *context);
+/* Does the same for the records of all buckets, starting with the name `from`. */
+void replica_scan_names(struct replica *replica, struct span from, record_visitor *visit, void *context);
 const uint64_t *replica_digests(const struct replica *replica); /* one for each bucket */
 const struct summary *replica_summary(const struct replica *replica);
 uint64_t replica_highest(struct replica *replica); /* no timestamp in the replica is higher */

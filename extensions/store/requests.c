@@ -1,5 +1,7 @@
-/* Serves put, get and delete. A request is a series of netstrings: the level, the keyspace, and then keys, each followed
+/* Serves put, get, list and delete. A request is a series of netstrings: the level, the keyspace, and then keys, each followed
  * by its value in a put. The reply to a get has the key and the value of each key that exists.
+ * A list has a prefix, the key to follow and a limit instead of keys. Unless its reply is the last page, that ends with
+ * the key to follow next. A page stops where the shortest answer of a replica stops, so each key is read at the level.
  *
  * A write is stored locally and then pushed to the nodes of its level. A read merges the records of those nodes into
  * the local replica and then reads that. If a node fails or is slow, others are asked.
@@ -12,15 +14,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define BATCH_MAX 1000
 #define REQUEST_MAX (768u << 10) /* leaves room for the keyspace and version of each record in a push */
 #define ATTEMPTS_MAX 16          /* A request is repeated at most this often because the roster has changed. */
 #define LOOK_AGAIN_MS 20
 #define PATIENCE_DIVISOR 5 /* after this part of the timeout, all remaining nodes are asked */
 
-enum method { METHOD_PUT, METHOD_GET, METHOD_DELETE, METHOD_COUNT };
+enum method { METHOD_PUT, METHOD_GET, METHOD_DELETE, METHOD_LIST, METHOD_COUNT };
 
-static const char *const method_names[METHOD_COUNT] = {"put", "get", "delete"};
+static const char *const method_names[METHOD_COUNT] = {"put", "get", "delete", "list"};
 
 struct request {
 	struct work *work; /* its input is the request */
@@ -29,6 +30,9 @@ struct request {
 	char level_name[32];
 	struct span keyspace;
 	struct reader items;
+	struct range range; /* A list reads this range, whose names are in the next two members. */
+	struct bytes from;
+	struct bytes last;
 
 	struct level level;
 	struct bytes message; /* for the other nodes */
@@ -44,6 +48,11 @@ struct request {
 	unsigned attempts;
 };
 
+static bool is_read(const struct request *request)
+{
+	return request->method == METHOD_GET || request->method == METHOD_LIST;
+}
+
 static int check_name(struct span name, const char *what, size_t limit, struct clusterd_error *error)
 {
 	if (name.size > limit)
@@ -51,6 +60,44 @@ static int check_name(struct span name, const char *what, size_t limit, struct c
 		                          name.size, limit);
 	if (name.size == 0 || memchr(name.data, '\0', name.size) != NULL)
 		return clusterd_error_set(error, CLUSTERD_ERR_INVALID, "the %s is empty or contains a NUL byte", what);
+	return 0;
+}
+
+static void append_name(struct bytes *name, struct span keyspace, struct span key)
+{
+	bytes_append(name, keyspace.data, keyspace.size);
+	bytes_append(name, "", 1);
+	bytes_append(name, key.data, key.size);
+}
+
+static int parse_range(struct request *request, struct reader *reader, struct clusterd_error *error)
+{
+	struct span prefix = read_string(reader);
+	struct span after = read_string(reader);
+	struct span digits = read_string(reader);
+	uint64_t limit = 0;
+	for (size_t i = 0; i < digits.size; i++) {
+		reader->bad |= !isdigit((unsigned char)digits.data[i]);
+		limit = limit > BATCH_MAX ? limit : limit * 10 + (uint64_t)(digits.data[i] - '0');
+	}
+	if (reader->bad || reader->rest.size != 0)
+		return clusterd_error_set(
+			error, CLUSTERD_ERR_INVALID,
+			"malformed request: expected netstrings for the level, the keyspace, the prefix, "
+			"the key to follow, and the limit");
+	if ((prefix.size != 0 && check_name(prefix, "prefix", KEY_MAX, error) != 0) ||
+	    (after.size != 0 && check_name(after, "key", KEY_MAX, error) != 0))
+		return error->code;
+	/* One buffer has the prefix and then the first possible name. The successor of a key is that key with a NUL byte. */
+	struct bytes *names = &request->from;
+	bool follows = after.size != 0 && span_compare(after, prefix) >= 0;
+	append_name(names, request->keyspace, prefix);
+	size_t size = names->size;
+	append_name(names, request->keyspace, follows ? after : prefix);
+	bytes_append(names, "", follows);
+	request->range = (struct range){.prefix = {names->data, size},
+	                                .from = {names->data + size, names->size - size},
+	                                .limit = limit != 0 && limit < BATCH_MAX ? limit : BATCH_MAX};
 	return 0;
 }
 
@@ -63,6 +110,8 @@ static int parse(struct request *request, struct clusterd_error *error)
 	request->keyspace = read_string(&reader);
 	request->items = reader;
 	int code = check_name(request->keyspace, "keyspace", KEYSPACE_MAX, error);
+	if (code == 0 && request->method == METHOD_LIST)
+		return parse_range(request, &reader, error);
 	for (size_t count = 1; code == 0 && (count == 1 || reader_has_more(&reader)); count++) {
 		code = check_name(read_string(&reader), "key", KEY_MAX, error);
 		size_t value_size = request->method == METHOD_PUT ? read_string(&reader).size : 0;
@@ -88,9 +137,8 @@ static int parse(struct request *request, struct clusterd_error *error)
 static struct span read_key(const struct request *request, struct reader *items, struct bytes *name)
 {
 	struct span key = read_string(items);
-	bytes_assign(name, request->keyspace);
-	bytes_append(name, "", 1);
-	bytes_append(name, key.data, key.size);
+	name->size = 0;
+	append_name(name, request->keyspace, key);
 	return key;
 }
 
@@ -150,6 +198,44 @@ static int read_locally(struct work *work)
 	return replica_end(replica, &work->error);
 }
 
+static struct span key_of(const struct request *request, struct span name)
+{
+	return (struct span){name.data + request->keyspace.size + 1, name.size - request->keyspace.size - 1};
+}
+
+struct page {
+	struct request *request;
+	struct bytes last;
+};
+
+static bool add_to_page(void *context, const struct record *record)
+{
+	struct page *page = context;
+	struct work *work = page->request->work;
+	bytes_assign(&page->last, record->name);
+	if (!record->deleted) {
+		write_string(&work->output, key_of(page->request, record->name));
+		write_string(&work->output, record->value);
+		check_not_deleted(page->request, work->store->replica, record);
+	}
+	return true;
+}
+
+static int list_locally(struct work *work)
+{
+	struct request *request = work->context;
+	struct page page = {.request = request};
+	request->range.last = bytes_span(&request->last);
+	replica_begin(work->store->replica);
+	bool has_more = sync_read_range(work->store->replica, &request->range, add_to_page, &page);
+	/* This replica may have purged all the tombstones that another one has sent. */
+	struct span next = has_more && page.last.size != 0 ? bytes_span(&page.last) : request->range.last;
+	if (next.size > request->keyspace.size)
+		write_string(&work->output, key_of(request, next));
+	bytes_finish(&page.last);
+	return replica_end(work->store->replica, &work->error);
+}
+
 static void respond(struct work *work)
 {
 	struct request *request = work->context;
@@ -157,6 +243,8 @@ static void respond(struct work *work)
 	level_finish(&request->level);
 	bytes_finish(&request->message);
 	bytes_finish(&request->replies);
+	bytes_finish(&request->from);
+	bytes_finish(&request->last);
 	clusterd_timer_destroy(request->timer);
 	clusterd_timer_destroy(request->wait);
 	free(request);
@@ -181,7 +269,7 @@ static void cancel_calls(struct request *request)
 static void conclude(struct request *request, const struct clusterd_error *missed)
 {
 	struct work *work = request->work;
-	bool reading = request->method == METHOD_GET;
+	bool reading = is_read(request);
 	cancel_calls(request);
 	if (request->timer != NULL)
 		clusterd_timer_set(request->timer, -1);
@@ -190,7 +278,7 @@ static void conclude(struct request *request, const struct clusterd_error *misse
 		                   reading ? "" : "; the write is stored on this node and will still be replicated");
 		respond(work);
 	} else if (reading) {
-		work_submit(work, read_locally, respond);
+		work_submit(work, request->method == METHOD_LIST ? list_locally : read_locally, respond);
 	} else if (request->superseded_at == 0 || request->repeated) {
 		/* This replica is part of the quorum, so it must remember the roster as the others do. */
 		if (needs_quorum(request))
@@ -216,7 +304,7 @@ static void node_told_roster(void *context, const struct clusterd_rpc_message *r
 static void ask(struct request *request, struct candidate *candidate)
 {
 	struct store *store = request->work->store;
-	bool reading = request->method == METHOD_GET;
+	bool reading = is_read(request);
 	candidate->context = request;
 	if (needs_quorum(request) && reading)
 		candidate->question = settling_ask(store, candidate->id, node_told_roster, candidate);
@@ -318,6 +406,9 @@ static void node_told_roster(void *context, const struct clusterd_rpc_message *r
 
 static int merge_fetched(struct work *work)
 {
+	struct request *request = ((struct candidate *)work->context)->context;
+	if (request->method == METHOD_LIST)
+		return sync_merge_range(work->store->replica, bytes_span(&work->input), &request->last, &work->error);
 	return sync_merge_fetched(work->store->replica, bytes_span(&work->input), &work->error);
 }
 
@@ -349,7 +440,7 @@ static void node_replied(void *context, const struct clusterd_rpc_message *reply
 	note_presence(candidate, error);
 	if (reply == NULL) {
 		node_finished(candidate, error);
-	} else if (request->method == METHOD_GET) {
+	} else if (is_read(request)) {
 		request->merging++;
 		if (needs_quorum(request))
 			write_string(&request->replies, (struct span){reply->data, reply->size});
@@ -392,7 +483,9 @@ static void ask_others(struct work *work)
 static void start_reading(struct request *request)
 {
 	struct bytes name = {0};
-	for (struct reader items = request->items; reader_has_more(&items);) {
+	if (request->method == METHOD_LIST)
+		sync_ask_range(&request->work->output, &request->range);
+	for (struct reader items = request->items; request->method == METHOD_GET && reader_has_more(&items);) {
 		read_key(request, &items, &name);
 		sync_add_fetch(&request->work->output, bytes_span(&name));
 	}
@@ -418,11 +511,11 @@ static void start(void *context)
 		                   "level %s was not reached, because this replica is new and has not met one that has "
 		                   "the data; nothing was read or written",
 		                   request->level_name);
-	else if (request->method != METHOD_GET && store_is_frozen(store))
+	else if (!is_read(request) && store_is_frozen(store))
 		clusterd_error_set(&work->error, CLUSTERD_ERR_BUSY, FROZEN_TEXT);
 	if (work->error.code != 0)
 		respond(work);
-	else if (request->method == METHOD_GET)
+	else if (is_read(request))
 		start_reading(request);
 	else
 		work_submit(work, write_locally, ask_others);
@@ -439,8 +532,9 @@ void store_handle_keys(struct store *store, const struct clusterd_rpc_message *m
 	while (request->method < METHOD_COUNT && strcmp(message->method, method_names[request->method]) != 0)
 		request->method++;
 	if (request->method == METHOD_COUNT)
-		clusterd_error_set(&work->error, CLUSTERD_ERR_INVALID, "the store has the methods put, get and delete");
-	else if (request->method == METHOD_GET && store->rebuilding)
+		clusterd_error_set(&work->error, CLUSTERD_ERR_INVALID,
+		                   "the store has the methods list, put, get and delete");
+	else if (is_read(request) && store->rebuilding)
 		clusterd_error_set(
 			&work->error, CLUSTERD_ERR_BUSY,
 			"this node is rebuilding its damaged copy of the store; try again or use another node");

@@ -119,7 +119,7 @@ void store_warn(struct store *store, const char *activity, const struct clusterd
 /* Whether this error of a call to another node shows that it does not run the store. */
 bool means_no_store(int code);
 
-/* requests.c: put, get and delete. */
+/* requests.c: put, get, list and delete. */
 void store_handle_keys(struct store *store, const struct clusterd_rpc_message *message);
 
 /* greetings.c */

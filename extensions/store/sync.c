@@ -4,6 +4,7 @@
  *   COMPARE root digest        summary, and the digests of all buckets if the root differs
  *   LIST    buckets, cursor    purged, whether this is the last page, records without values
  *   FETCH   names              purged, the number of names left unanswered, records
+ *   RANGE   prefix, from, n    purged, whether more records follow, up to n records in the order of their names
  *   PUSH    records            0, or, if a newer version superseded one of them, the replica's highest timestamp
  */
 #include "sync.h"
@@ -18,8 +19,9 @@
 #ifndef PAGE_BYTES
 #define PAGE_BYTES 1000000
 #endif
+#define RECORD_OVERHEAD 48 /* A record needs at most this many bytes besides its name and value. */
 
-enum kind { KIND_COMPARE = 1, KIND_LIST, KIND_FETCH, KIND_PUSH };
+enum kind { KIND_COMPARE = 1, KIND_LIST, KIND_FETCH, KIND_PUSH, KIND_RANGE };
 
 static const struct span empty = {"", 0};
 
@@ -150,6 +152,68 @@ static void serve_fetch(struct replica *replica, struct reader *request, struct 
 	bytes_finish(&records);
 }
 
+struct naming {
+	const struct range *range;
+	struct bytes names;
+	uint64_t count;
+	bool has_more;
+};
+
+static bool name_record(void *context, const struct record *record)
+{
+	struct naming *naming = context;
+	const struct range *range = naming->range;
+	if (record->name.size < range->prefix.size ||
+	    memcmp(record->name.data, range->prefix.data, range->prefix.size) != 0)
+		return false;
+	naming->has_more = naming->count++ == range->limit ||
+	                   (range->last.size != 0 && span_compare(record->name, range->last) > 0);
+	if (!naming->has_more)
+		write_string(&naming->names, record->name);
+	return !naming->has_more;
+}
+
+bool sync_read_range(struct replica *replica, const struct range *range, record_visitor *visit, void *context)
+{
+	struct naming naming = {.range = range};
+	struct record record;
+	size_t size = 0;
+	replica_scan_names(replica, range->from, name_record, &naming);
+	for (struct reader names = {.rest = bytes_span(&naming.names)}; reader_has_more(&names);) {
+		if (!replica_find(replica, read_string(&names), true, &record))
+			break;
+		bool is_first = size == 0;
+		size += record.name.size + record.value.size + RECORD_OVERHEAD;
+		if (size > PAGE_BYTES && !is_first) {
+			naming.has_more = true;
+			break;
+		}
+		visit(context, &record);
+	}
+	bytes_finish(&naming.names);
+	return naming.has_more;
+}
+
+static bool append_record(void *records, const struct record *record)
+{
+	write_record(records, record);
+	return true;
+}
+
+static void serve_range(struct replica *replica, struct reader *request, struct bytes *reply)
+{
+	struct bytes records = {};
+	struct range range = {.prefix = read_string(request)};
+	range.from = read_string(request);
+	range.limit = read_number(request);
+	request->bad |= range.limit == 0 || range.limit > BATCH_MAX;
+	bool has_more = !request->bad && sync_read_range(replica, &range, append_record, &records);
+	write_number(reply, replica_summary(replica)->purged);
+	write_number(reply, has_more);
+	bytes_append(reply, records.data, records.size);
+	bytes_finish(&records);
+}
+
 static void serve_push(struct replica *replica, struct reader *request, struct bytes *reply)
 {
 	bool superseded = false;
@@ -177,6 +241,9 @@ int sync_serve(struct replica *replica, struct span request, struct bytes *reply
 		break;
 	case KIND_PUSH:
 		serve_push(replica, &reader, reply);
+		break;
+	case KIND_RANGE:
+		serve_range(replica, &reader, reply);
 		break;
 	default:
 		reader.bad = true;
@@ -207,6 +274,28 @@ int sync_merge_fetched(struct replica *replica, struct span reply, struct cluste
 	read_number(&reader);
 	if (read_number(&reader) != 0)
 		replica_fail(replica, CLUSTERD_ERR_LIMIT, "the values do not fit into one reply; request fewer keys");
+	merge_records(replica, &reader);
+	return end_message(replica, &reader, error);
+}
+
+void sync_ask_range(struct bytes *request, const struct range *range)
+{
+	write_number(request, KIND_RANGE);
+	write_string(request, range->prefix);
+	write_string(request, range->from);
+	write_number(request, range->limit);
+}
+
+int sync_merge_range(struct replica *replica, struct span reply, struct bytes *last, struct clusterd_error *error)
+{
+	struct reader reader = {.rest = reply};
+	struct record record;
+	replica_begin(replica);
+	read_number(&reader);
+	bool has_more = read_number(&reader) != 0;
+	for (struct reader records = reader; has_more && read_record(&records, &record);)
+		if (!reader_has_more(&records) && (last->size == 0 || span_compare(record.name, bytes_span(last)) < 0))
+			bytes_assign(last, record.name);
 	merge_records(replica, &reader);
 	return end_message(replica, &reader, error);
 }

@@ -45,7 +45,24 @@ void sync_add_push(struct bytes *request, const struct record *record);
 void sync_add_fetch(struct bytes *request, struct span name);
 /* Merges the reply to such a request. CLUSTERD_ERR_LIMIT: the records did not fit into one message. */
 int sync_merge_fetched(struct replica *replica, struct span reply, struct clusterd_error *error);
-/* Whether the sender of that reply may have purged a deletion of this record, which only a round would reveal. */
+
+#define BATCH_MAX 1000 /* A request or a page has at most this many keys. */
+
+/* A range has the records whose names begin with `prefix`, tombstones included. */
+struct range {
+	struct span prefix;
+	struct span from; /* No name is below this one. */
+	struct span last; /* No name is above this one, unless it is empty. */
+	uint64_t limit;
+};
+
+/* Visits as many records of the range as fit into a message, within a transaction. Returns whether more follow. */
+bool sync_read_range(struct replica *replica, const struct range *range, record_visitor *visit, void *context);
+void sync_ask_range(struct bytes *request, const struct range *range);
+/* Merges the reply to that request. If more records follow it, this lowers `last` to the name of its last record. */
+int sync_merge_range(struct replica *replica, struct span reply, struct bytes *last, struct clusterd_error *error);
+
+/* Whether the sender of a fetched reply or a range may have purged a deletion of this record, which only a round would reveal. */
 bool sync_may_be_deleted(const struct replica *replica, struct span reply, const struct record *record);
 
 #endif
