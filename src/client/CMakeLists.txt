@@ -12,12 +12,13 @@ foreach(part ${parts})
 endforeach()
 
 # libclusterd.so, which shows what clusterd.h declares and nothing else.
+file(GLOB public_headers CONFIGURE_DEPENDS clusterd*.h)
 add_library(libclusterd SHARED $<TARGET_OBJECTS:clusterd_client>)
 target_link_libraries(libclusterd PRIVATE clusterd_flags clusterd_wire clusterd_net clusterd_os clusterd_proto clusterd_records clusterd_base)
 target_link_options(libclusterd PRIVATE -Wl,--version-script=${CMAKE_CURRENT_SOURCE_DIR}/clusterd.map -Wl,--exclude-libs,ALL
   -Wl,--as-needed)
 set_target_properties(libclusterd PROPERTIES OUTPUT_NAME clusterd LINKER_LANGUAGE C VERSION ${PROJECT_VERSION} SOVERSION 0
-  LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/clusterd.map PUBLIC_HEADER "${CMAKE_CURRENT_SOURCE_DIR}/clusterd.h;${CMAKE_CURRENT_SOURCE_DIR}/clusterd_rpc.h;${CMAKE_CURRENT_SOURCE_DIR}/clusterd_streams.h;${CMAKE_CURRENT_SOURCE_DIR}/clusterd_workflows.h")
+  LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/clusterd.map PUBLIC_HEADER "${public_headers}")
 target_include_directories(libclusterd INTERFACE ${CMAKE_CURRENT_SOURCE_DIR})
 
 # libclusterd.a likewise: all that it needs in one object, whose other symbols are its own.

@@ -9,6 +9,8 @@
 #include <assert.h>
 #include <errno.h>
 #include <poll.h>
+#include <stdarg.h>
+#include <stdio.h>
 #include <string.h>
 
 #define SILENCE_MS 1000 /* after twice that a worker is to be back before others get its calls: WORKER_BACK_MS in node/calls/runner.h */
@@ -38,6 +40,17 @@ const char *clusterd_version(void)
 void clusterd_free(void *memory)
 {
 	mem_free(memory);
+}
+
+int client_fail(struct clusterd_error *error, int code, const char *format, ...)
+{
+	va_list arguments;
+	if (error == NULL)
+		return code;
+	va_start(arguments, format);
+	vsnprintf(error->text, sizeof error->text, format, arguments);
+	va_end(arguments);
+	return error->code = code;
 }
 
 int client_say(struct clusterd_error *error, const struct error *from)

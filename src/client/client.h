@@ -32,6 +32,8 @@ int client_turn_until(struct clusterd_client *client, const bool *flag, msec dea
 int client_turn_for(struct clusterd_client *client, const bool *flag, msec deadline, struct error *error);
 /* Copies an error into the caller's; both may be NULL. Returns the code. */
 int client_say(struct clusterd_error *error, const struct error *from);
+/* Fills in the caller's error, which may be NULL, and returns the code. */
+int client_fail(struct clusterd_error *error, int code, const char *format, ...) __attribute__((format(printf, 3, 4)));
 /* A deadline from a timeout that counts from now. */
 msec client_deadline(const struct clusterd_client *client, msec timeout_ms);
 /* The timeout of what is asked now, in a call that asks several things until `deadline`. */

@@ -303,63 +303,6 @@ int clusterd_lease_revoke(struct clusterd_client *client, uint64_t lease, int ti
 struct clusterd_request *clusterd_lease_revoke_begin(struct clusterd_client *client, uint64_t lease, int timeout_ms,
                                                      clusterd_done *done, void *context);
 
-/* --- locks and elections ------------------------------------------------------------------------------------------- */
-
-/* Whoever contends for something of which there is one, first come first served: a lock, the lead of an election. The same queues as
- * `clusterctl lock` and `clusterctl election`. A contender has a key of its own, bound to a lease that is kept alive while it is
- * dispatched.
- *
- * No lock keeps a process from acting that stood still for longer than its lease lasts. So each holder has a fencing token, which rises
- * from one holder to the next: what the lock protects should refuse a token that is lower than the highest it has seen. */
-struct clusterd_contender;
-
-enum clusterd_standing {
-	CLUSTERD_WAITS = 0, /* others are before it, or it does not know yet. When its lease ends meanwhile it queues up again */
-	CLUSTERD_HOLDS = 1,
-	CLUSTERD_LOST = 2   /* for good: destroy it, and contend again */
-};
-
-/* It holds, or has lost: then `error` says why. Never called again after that. `token`: as clusterd_contender_token. */
-typedef void clusterd_standing_changed(void *context, enum clusterd_standing standing, uint64_t token,
-                                       const struct clusterd_error *error);
-
-struct clusterd_contender_options {
-	size_t size;
-	const char *name;     /* of the lock or the election; without '/' at its end */
-	const void *value;    /* others see it: who leads, and how to reach it. NULL: empty */
-	size_t value_size;
-	uint64_t ttl_ms;      /* others have it so long after this process is gone; 0: 10000 */
-	clusterd_standing_changed *changed; /* may be NULL */
-	void *context;
-};
-#define CLUSTERD_CONTENDER_OPTIONS {sizeof(struct clusterd_contender_options), NULL, NULL, 0, 0, NULL, NULL}
-
-/* Queues up at once. */
-struct clusterd_contender *clusterd_lock_create(struct clusterd_client *client, const struct clusterd_contender_options *options);
-struct clusterd_contender *clusterd_campaign_create(struct clusterd_client *client,
-                                                    const struct clusterd_contender_options *options);
-enum clusterd_standing clusterd_contender_standing(const struct clusterd_contender *contender);
-uint64_t clusterd_contender_token(const struct clusterd_contender *contender); /* 0: it has not held; it stays when it is lost */
-/* Its key in the queue, whose version is the token: a transaction that compares it writes only while it holds. NULL: it has not held. */
-const char *clusterd_contender_key(const struct clusterd_contender *contender);
-/* Milliseconds until others may hold, should the cluster hear no more of it; 0: they may by now. When it has lost: until its lease ends at
- * the latest, which is the time to stop in. */
-uint64_t clusterd_contender_left_ms(const struct clusterd_contender *contender);
-/* Blocks until it holds; dispatches once when it does. CLUSTERD_ERR_TIMEOUT: it goes on waiting; CLUSTERD_ERR_EXPIRED: it has lost. */
-int clusterd_contender_wait(struct clusterd_contender *contender, uint64_t *ret_token, int timeout_ms, struct clusterd_error *error);
-/* Blocks, keeping it alive, until the time is out (0) or it has lost (CLUSTERD_ERR_EXPIRED). Returns 0 also when a signal has come. */
-int clusterd_contender_hold(struct clusterd_contender *contender, int timeout_ms, struct clusterd_error *error);
-/* Gives it up: waits up to timeout_ms until the cluster has taken note. In any case others have it when the lease ends. */
-int clusterd_contender_leave(struct clusterd_contender *contender, int timeout_ms, struct clusterd_error *error);
-void clusterd_contender_destroy(struct clusterd_contender *contender); /* gives it up without waiting */
-
-/* Who leads now: the token, and the value (for clusterd_free). CLUSTERD_ERR_NOT_FOUND: nobody. To hear of each new leader, watch the prefix
- * "election/NAME/". */
-int clusterd_election_leader(struct clusterd_client *client, const char *name, uint64_t *ret_token, char **ret_value, size_t *ret_size,
-                             int timeout_ms, struct clusterd_error *error);
-/* Who leads has to give it up, and may contend again. CLUSTERD_ERR_NOT_FOUND: nobody leads. */
-int clusterd_election_resign(struct clusterd_client *client, const char *name, int timeout_ms, struct clusterd_error *error);
-
 /* --- sessions ------------------------------------------------------------------------------------------------------ */
 
 /* Who owns publications and subscriptions: a lease that is kept alive for as long as this object is there and dispatched, every third of
@@ -696,5 +639,8 @@ void clusterd_call_keep(struct clusterd_call *call);
 #ifdef __cplusplus
 }
 #endif
+
+#include <clusterd_elections.h>
+#include <clusterd_store.h>
 
 #endif

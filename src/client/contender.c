@@ -1,7 +1,7 @@
-#include "client/contender.h"
 #include "client/client.h"
 
 #include "base/memory.h"
+#include "records/election_keys.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -28,11 +28,13 @@ struct clusterd_contender {
 	bool leaves;  /* of its own accord */
 	bool settled; /* it does not wait any more */
 	bool lost;
+	bool yields; /* It was asked to step down, and keeps its lease until its owner gives it up. */
 	msec ends; /* when it was lost: the end of its lease, as far as it is known */
 	struct error why;
 	struct clusterd_request *request;
 	struct clusterd_watch *watch; /* of the key before it; or of its own, when it holds */
 	struct clusterd_watch *place; /* of its own key, while it waits */
+	struct clusterd_watch *asked; /* A leader watches the key that asks it to step down. */
 	/* While it looks at the queue. */
 	bool seen_own;
 	uint64_t nearest;
@@ -45,14 +47,20 @@ struct clusterd_contender {
 static void join(struct clusterd_contender *contender);
 static void look(struct clusterd_contender *contender, const char *after);
 
-static void let_go(struct clusterd_contender *contender)
+static void stop_watching(struct clusterd_contender *contender)
 {
 	clusterd_request_cancel(contender->request);
 	clusterd_watch_destroy(contender->watch);
 	clusterd_watch_destroy(contender->place);
-	clusterd_lease_destroy(contender->lease);
+	clusterd_watch_destroy(contender->asked);
 	contender->request = NULL;
-	contender->watch = contender->place = NULL;
+	contender->watch = contender->place = contender->asked = NULL;
+}
+
+static void let_go(struct clusterd_contender *contender)
+{
+	stop_watching(contender);
+	clusterd_lease_destroy(contender->lease);
 	contender->lease = NULL;
 }
 
@@ -63,14 +71,12 @@ static void forget_place(struct clusterd_contender *contender)
 	contender->token = 0;
 }
 
-static void lose(struct clusterd_contender *contender, int code, const char *reason)
+static void report_loss(struct clusterd_contender *contender, int code, const char *reason)
 {
 	struct clusterd_error error = {0};
 	error_set(&contender->why, code, "lost %.*s: %s", (int)strlen(contender->directory) - 1,
 	          contender->directory, reason);
 	client_say(&error, &contender->why);
-	contender->ends = timers_now() + (msec)clusterd_contender_left_ms(contender);
-	let_go(contender);
 	if (contender->standing == CLUSTERD_WAITS)
 		forget_place(contender);
 	contender->standing = CLUSTERD_LOST;
@@ -79,11 +85,19 @@ static void lose(struct clusterd_contender *contender, int code, const char *rea
 		contender->changed(contender->context, CLUSTERD_LOST, contender->token, &error);
 }
 
+static void lose(struct clusterd_contender *contender, int code, const char *reason)
+{
+	contender->ends = timers_now() + (msec)clusterd_contender_left_ms(contender);
+	let_go(contender);
+	if (!contender->lost)
+		report_loss(contender, code, reason);
+}
+
 /* Its lease is gone, or its key. Who has only waited has lost no more than a place in the queue, and takes another one. */
 static void lose_place(struct clusterd_contender *contender, int code, const char *reason)
 {
 	bool may_pass = code == ERR_NOT_FOUND || request_may_pass(code);
-	if (contender->standing == CLUSTERD_HOLDS || contender->leaves || !may_pass) {
+	if (contender->standing != CLUSTERD_WAITS || contender->leaves || !may_pass) {
 		lose(contender, code, reason);
 		return;
 	}
@@ -111,6 +125,41 @@ static void own_changed(void *context, const struct clusterd_key *key, const str
 	}
 }
 
+static void watch_for_request(struct clusterd_contender *contender);
+
+/* A token that may not read the key never steps down. */
+static void asked_to_yield(void *context, const struct clusterd_key *key, const struct clusterd_error *error)
+{
+	struct clusterd_contender *contender = context;
+	char token[24];
+	snprintf(token, sizeof token, "%" PRIu64, contender->token);
+	if (error != NULL && error->code == ERR_COMPACTED) {
+		watch_for_request(contender);
+	} else if (error == NULL && !key->deleted && slice_is((struct slice){key->value, key->value_size}, token)) {
+		stop_watching(contender);
+		contender->yields = true;
+		report_loss(contender, ERR_EXPIRED, "its group is being rebalanced");
+	}
+}
+
+/* Only an election with a slash in its name can belong to a group. */
+static void watch_for_request(struct clusterd_contender *contender)
+{
+	struct clusterd_watch_options options = CLUSTERD_WATCH_OPTIONS;
+	const char *name = strchr(contender->directory, '/') + 1;
+	size_t size = strlen(name) - 1;
+	if (strncmp(contender->directory, ELECTION_PREFIX, strlen(ELECTION_PREFIX)) != 0 || !memchr(name, '/', size))
+		return;
+	char *key = mem_format(ELECTION_YIELD_PREFIX "%.*s", (int)size, name);
+	options.key = key;
+	options.state = true;
+	options.changed = asked_to_yield;
+	options.context = contender;
+	clusterd_watch_destroy(contender->asked);
+	contender->asked = clusterd_watch_create(contender->client, &options);
+	mem_free(key);
+}
+
 static void hold(struct clusterd_contender *contender)
 {
 	struct clusterd_watch_options options = CLUSTERD_WATCH_OPTIONS;
@@ -125,6 +174,7 @@ static void hold(struct clusterd_contender *contender)
 	options.changed = own_changed;
 	options.context = contender;
 	contender->watch = clusterd_watch_create(contender->client, &options);
+	watch_for_request(contender);
 	contender->standing = CLUSTERD_HOLDS;
 	contender->settled = true;
 	if (is_new && contender->changed != NULL)
@@ -306,6 +356,11 @@ enum clusterd_standing clusterd_contender_standing(const struct clusterd_contend
 	return contender->standing;
 }
 
+bool clusterd_contender_yields(const struct clusterd_contender *contender)
+{
+	return contender->yields;
+}
+
 /* Who compares the key with the token writes only while it holds. So both are told once it does, and stay when it is lost: 0 is the version
  * of a key that is gone. */
 uint64_t clusterd_contender_token(const struct clusterd_contender *contender)
@@ -340,8 +395,7 @@ static void release(struct clusterd_contender *contender)
 static void give_up(struct clusterd_contender *contender)
 {
 	contender->changed = NULL;
-	if (!contender->lost)
-		lose(contender, ERR_EXPIRED, "it was released");
+	lose(contender, ERR_EXPIRED, "it was released");
 }
 
 /* Of a call that has blocked on it. */
@@ -418,105 +472,4 @@ void clusterd_contender_destroy(struct clusterd_contender *contender)
 	give_up(contender);
 	contender->client->users--;
 	release(contender);
-}
-
-/* --- who leads ----------------------------------------------------------------------------------------------------- */
-
-struct leader {
-	const char *directory;
-	uint64_t token; /* 0: nobody */
-	char *key;      /* its place in the queue */
-	struct buffer value;
-	char *after; /* the last key of the page; NULL: there are no more */
-};
-
-/* The key that was created first. */
-static void find_first(struct leader *leader, const struct clusterd_reply *reply)
-{
-	struct clusterd_key key;
-	size_t count = clusterd_reply_key_count(reply);
-	for (size_t i = 0; i < count; i++) {
-		clusterd_reply_key(reply, i, &key);
-		bool is_place = strncmp(key.key, leader->directory, strlen(leader->directory)) == 0 &&
-		                strchr(key.key + strlen(leader->directory), '/') == NULL;
-		if (!is_place || (leader->token != 0 && key.created >= leader->token))
-			continue;
-		leader->token = key.created;
-		mem_free(leader->key);
-		leader->key = mem_string(key.key);
-		buffer_clear(&leader->value);
-		buffer_append(&leader->value, key.value, key.value_size);
-	}
-	mem_free(leader->after);
-	leader->after = clusterd_reply_truncated(reply) && count > 0 ? mem_string(key.key) : NULL;
-}
-
-static void leader_finish(struct leader *leader)
-{
-	buffer_finish(&leader->value);
-	mem_free(leader->key);
-	mem_free(leader->after);
-}
-
-static int find_leader(struct clusterd_client *client, const char *kind, const char *name, struct leader *leader,
-                       msec deadline, struct clusterd_error *error)
-{
-	char *directory = mem_format("%s/%s/", kind, name);
-	struct error failure;
-	int code;
-	*leader = (struct leader){.directory = directory};
-	do {
-		struct clusterd_reply *reply;
-		code = clusterd_key_list(client, directory, leader->after, 0, false, &reply, client_left(deadline), error);
-		if (code == 0)
-			find_first(leader, reply);
-		if (code == 0)
-			clusterd_reply_destroy(reply);
-	} while (code == 0 && leader->after != NULL);
-	if (code == 0 && leader->token == 0) {
-		error_set(&failure, ERR_NOT_FOUND, "election %s has no leader", name);
-		code = client_say(error, &failure);
-	}
-	mem_free(directory);
-	return code;
-}
-
-int contender_find_token(struct clusterd_client *client, const char *kind, const char *name, uint64_t *ret_token,
-                         int timeout_ms)
-{
-	struct leader leader;
-	client_look_at_clock(client);
-	int code = find_leader(client, kind, name, &leader, client_deadline(client, timeout_ms), NULL);
-	if (code == 0)
-		*ret_token = leader.token;
-	leader_finish(&leader);
-	return code;
-}
-
-int clusterd_election_leader(struct clusterd_client *client, const char *name, uint64_t *ret_token, char **ret_value,
-                             size_t *ret_size, int timeout_ms, struct clusterd_error *error)
-{
-	struct leader leader;
-	client_look_at_clock(client);
-	int code = find_leader(client, "election", name, &leader, client_deadline(client, timeout_ms), error);
-	if (code == 0 && ret_token != NULL)
-		*ret_token = leader.token;
-	if (code == 0 && ret_size != NULL)
-		*ret_size = leader.value.size;
-	if (code == 0 && ret_value != NULL)
-		*ret_value = mem_copy(buffer_string(&leader.value), leader.value.size + 1);
-	leader_finish(&leader);
-	return code;
-}
-
-int clusterd_election_resign(struct clusterd_client *client, const char *name, int timeout_ms, struct clusterd_error *error)
-{
-	struct leader leader;
-	client_look_at_clock(client);
-	msec deadline = client_deadline(client, timeout_ms);
-	int code = find_leader(client, "election", name, &leader, deadline, error);
-	if (code == 0)
-		code = clusterd_key_delete(client, leader.key, CLUSTERD_ALWAYS, NULL, client_left(deadline), error);
-	leader_finish(&leader);
-	return code;
 }

@@ -144,6 +144,10 @@ struct clusterd_reply *reply_unpack(const struct frame *frame, struct error *err
 /* The key of a reply, whose value is at `at` of its payload, which moves behind it. false: without a value. */
 bool reply_key(const Clusterd__Wire__Key *message, const struct clusterd_reply *reply, size_t *at,
                struct clusterd_key *ret_key);
+/* Calls an RPC service and waits. The service's error is the call's. `ret_reply` may be NULL. */
+int request_call_service(struct clusterd_client *client, const char *node, const char *service, const char *method,
+                         struct slice data, struct clusterd_reply **ret_reply, int timeout_ms,
+                         struct clusterd_error *error);
 /* Returns the error with which an RPC service has answered, or 0 for any other reply. */
 int reply_service_error(const struct clusterd_reply *reply, struct error *error);
 /* Nothing of the kind was asked. */

@@ -30,20 +30,34 @@ int reply_service_error(const struct clusterd_reply *reply, struct error *error)
 	return error_set(error, code < 0 ? code : ERR_INVALID, "%s", reply->payload.data);
 }
 
-int clusterd_client_rpc(struct clusterd_client *client, const char *node, const char *service, const char *method,
-                        const void *data, size_t size, char **ret_reply, size_t *ret_size, int timeout_ms,
-                        struct clusterd_error *error)
+int request_call_service(struct clusterd_client *client, const char *node, const char *service, const char *method,
+                         struct slice data, struct clusterd_reply **ret_reply, int timeout_ms,
+                         struct clusterd_error *error)
 {
 	struct message message;
 	struct clusterd_reply *reply;
 	struct error failure;
 	prepare(&message, node, service, method, timeout_ms);
-	int code = request_ask_for(client, &message.request, (struct slice){data, size}, timeout_ms,
+	int code = request_ask_for(client, &message.request, data, timeout_ms,
 	                           CLUSTERD__WIRE__RESPONSE__BODY_SERVICE_REPLY, &reply, error);
 	if (code != 0)
 		return code;
 	if (reply_service_error(reply, &failure) != 0)
 		code = client_say(error, &failure);
+	if (code == 0 && ret_reply != NULL)
+		*ret_reply = reply;
+	else
+		clusterd_reply_destroy(reply);
+	return code;
+}
+
+int clusterd_client_rpc(struct clusterd_client *client, const char *node, const char *service, const char *method,
+                        const void *data, size_t size, char **ret_reply, size_t *ret_size, int timeout_ms,
+                        struct clusterd_error *error)
+{
+	struct clusterd_reply *reply = NULL;
+	int code = request_call_service(client, node, service, method, (struct slice){data, size}, &reply, timeout_ms,
+	                                error);
 	if (code == 0 && ret_reply != NULL)
 		*ret_reply = mem_copy(reply->payload.data, reply->payload.size + 1);
 	if (code == 0 && ret_size != NULL)

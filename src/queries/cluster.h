@@ -2,8 +2,6 @@
 #ifndef CLUSTERD_QUERIES_CLUSTER_H
 #define CLUSTERD_QUERIES_CLUSTER_H
 
-#include "records/election_keys.h"
-
 /* clang-format off */
 
 /* Nodes with the number of their unfinished tasks. */
@@ -43,16 +41,6 @@
 	"SELECT substr(directory, 10, length(directory) - 10) AS election, min(created) AS token, value" \
 	" FROM (SELECT rtrim(key, replace(key, '/', '')) AS directory, created, value FROM kv WHERE key GLOB 'election/*/*')" \
 	" GROUP BY directory ORDER BY directory"
-
-#define GROUP_LEADERS WITH_GROUP_CANDIDATES "SELECT election, token, CAST(value AS TEXT) FROM leader ORDER BY election"
-
-/* Finds an election whose leader's node leads at least two more than another candidate's node, the worst first. */
-#define GROUP_UNEVEN_ELECTION \
-	WITH_GROUP_CANDIDATES "SELECT election, token, l.lease FROM leader AS l JOIN led AS own ON own.node IS l.node" \
-	" JOIN candidate AS c USING (election) LEFT JOIN led AS other ON other.node IS c.node" \
-	" WHERE own.elections >= coalesce(other.elections, 0) + 2 AND c.state = 'held'" \
-	" AND token NOT IN (SELECT value FROM json_each(?2))" \
-	" ORDER BY own.elections - coalesce(other.elections, 0) DESC, election LIMIT 1"
 
 #define NAMESPACE_TABLE "SELECT 'default' AS name, NULL AS unix_user UNION ALL SELECT name, unix_user FROM namespace"
 

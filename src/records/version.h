@@ -239,6 +239,7 @@ enum {
 	FEATURE_KEPT_HOSTS = 13,   /* A stopped job keeps the hosts of its routes from other namespaces. */
 	FEATURE_LONE_STEPS = 13,   /* A process of a .flow file can be started by itself. */
 	FEATURE_FULL_DELETE = 13,  /* Deleting a namespace removes all that it has, and frees its name. */
+	FEATURE_EVEN_GROUPS = 13,  /* A group of elections can rebalance itself, and can be in any namespace. */
 };
 
 /* Selects the text of a message that is stored in the catalog. Both texts take the same printf arguments. */

@@ -39,7 +39,7 @@ list_metrics >"$released/metrics.txt"
 list_python "$source_dir" >"$released/python.txt"
 list_typescript "$source_dir" >"$released/typescript.txt"
 list_extension_symbols "$CLUSTERD" >"$released/extension_symbols.txt"
-pack "$released/headers.tar.xz" -C "$source_dir/src/client" clusterd.h -C ../extension clusterd_extension.h
+pack "$released/headers.tar.xz" -C "$source_dir/src/client" clusterd.h clusterd_elections.h clusterd_store.h -C ../extension clusterd_extension.h
 package=$work/sdks/node_modules/clusterd
 mkdir -p "$package"
 copy_python_sdk "$source_dir" "$work/sdks"

@@ -1,6 +1,6 @@
 #!/bin/bash
-# The elections of a group are spread over the nodes, by `election rebalance` and when a leader leaves.
-CLUSTERD=$1 CLUSTERCTL=$2
+# The elections of a group are spread over the nodes, by `election rebalance`, by themselves, and when a leader leaves.
+CLUSTERD=$1 CLUSTERCTL=$2 program=$3
 # shellcheck source=tests/cluster/lib/node.sh
 . "$(dirname "$0")/../lib/node.sh"
 # shellcheck source=tests/cluster/lib/nodes.sh
@@ -57,4 +57,42 @@ until_true "observe has followed the group" follows "$(of a election observe --g
 for name in shardb shardc plainc plainb; do leave $name; done
 until_true "and shows the elections without a leader" follows "$(printf 'shard/%d 0\n' 1 2 3 4 5 6)"
 kill $follower
+
+run_program() { # GROUP NODE TOTAL
+	"$program" "$work/$2/clusterd.sock" "$1" "$2" >>"$1.out" &
+	candidates[$1$2]=$!
+	until_true "the program on $2 has queued" queued "$1" "$3"
+}
+run_program library a 6
+run_program library b 12
+same "a C program rebalances C programs" "$("$program" "$work/c/clusterd.sock" library | cut -d' ' -f2 | sort | xargs)" "a a a b b b"
+same "each leader keeps its key until it is destroyed" "$(xargs <library.out)" "yielded yielded yielded"
+has "the program has dissolved the group" "$(of a election rebalance library 2>&1)" "there is no group"
+leave librarya
+leave libraryb
+
+# These leaders never step down.
+of a election group deaf
+for name in a b; do
+	lease=$(of $name lease grant --ttl 10m)
+	for shard in 1 2 3 4; do of $name kv put "election/deaf/$shard/$lease" $name --lease "$lease" >/dev/null; done
+done
+output=$(of a election rebalance deaf --timeout "$((3 * slowness))s" 2>&1)
+same "rebalance times out" $? 4
+has "and names the leader" "$output" "the leader of deaf/1 has not stepped down"
+same "the timeout bounds the whole command, so it has asked no other" "$(of a kv list election-yield/ -o jsonl | wc -l)" 1
+
+export CLUSTERD_NAMESPACE=team
+of a election group auto --auto-rebalance || fail "the group cannot ask for rebalancing"
+run_program auto a 6
+enter auto b 12
+until_true "the group rebalances itself, also in a namespace" shares_are auto "3 a 3 b"
+until_true "and every candidate is still there" queued auto 12
+leave autob
+until_true "a node has left" shares_are auto "6 a"
+run_program auto b 12
+run_program auto c 18
+until_true "the group rebalances itself after its return" shares_are auto "2 a 2 b 2 c"
+same "no leader has lost its key while it worked" "$(sort -u auto.out)" yielded
+for name in a b c; do leave auto$name; done
 finish

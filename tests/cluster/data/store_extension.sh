@@ -1,9 +1,9 @@
 #!/bin/bash
 # The store extension on real nodes: its commands and limits, every consistency level, writes without a Raft quorum,
 # anti-entropy, and a node that returns after the tombstones it missed were purged.
-#   store_extension.sh CLUSTERD CLUSTERCTL
+#   store_extension.sh CLUSTERD CLUSTERCTL LIBRARY_STORE
 # shellcheck disable=SC2034,SC2154 # variables shared with the sourced files
-CLUSTERD=$1 CLUSTERCTL=$2
+CLUSTERD=$1 CLUSTERCTL=$2 program=$3
 # shellcheck source=/dev/null
 . "$(dirname "$0")/store_lib.sh"
 
@@ -63,9 +63,23 @@ must of c store delete other race empty missing --level all
 same "several keys are deleted" "$(of a store get other race empty -o json)" '[]'
 same "a request written by hand" "$(of a rpc call store get '4:none,1:s,4:race,')" '4:race,6:second,'
 
+keys() { of "$1" store list "${@:2}" -o jsonl | cut -d'"' -f4 | xargs; }
+must of a store put list k1 v k3 v k5 v k6 v l v
+must of b store put list k2 v k4 v j v
+must of c store delete list k3
+must of a store put lists k0 v
+same "a list has the keys of its node and keyspace" "$(keys a list)" "k1 k3 k5 k6 l"
+same "a page ends where the shortest answer ends" "$(of d rpc call store list '3:all,4:list,1:k,0:,1:1,')" '2:k1,1:v,2:k1,'
+same "a list at a level merges the replicas" "$(keys d list k --limit 4 --level all)" "k1 k2 k4 k5"
+same "and continues after a key" "$(keys d list --after k5 --level all), $(keys d list k --after a)" "k6 l, k1 k2 k4 k5 k6"
+same "an empty list" "$(of a store list nothing -o json)" "[]"
+refused 1 "malformed request" of a rpc call store list '4:none,4:list,0:,0:,2:-1,'
+same "the store in C" "$("$program" "$work/b/clusterd.sock")" "[][][d=4/1,][a=1/3,b=/0,][d=4/1,]"
+
 head -c 524288 /dev/urandom >"$work/large"
 for key in 1 2 3; do must of a store put large "$key" --level all <"$work/large"; done
 of d store get large 1 | cmp - "$work/large" || fail "the largest value was changed"
+same "a list of large values takes several pages" "$(keys d large --level all)" "1 2 3"
 refused 1 "request fewer keys" of d store get large 1 2 3
 refused 1 "request fewer keys" of d store get large 1 2 3 --level one
 refused 1 "the limit is 524288" of a store put s k < <(cat "$work/large" && echo)

@@ -25,7 +25,5 @@ int run_observe(struct context *context, const struct arguments *arguments);
 int run_resign(struct context *context, const struct arguments *arguments);
 int run_election_group(struct context *context, const struct arguments *arguments);
 int run_election_rebalance(struct context *context, const struct arguments *arguments);
-/* Prints how the leaders of a group differ from the rows in `shown`, which it replaces. Returns 0 or an ERR_ code. */
-int show_group_leaders(struct context *context, const char *group, struct buffer *shown);
 
 #endif

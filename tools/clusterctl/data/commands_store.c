@@ -27,6 +27,21 @@ static const struct command_line commands[] = {
 		.run = run_store_get,
 	},
 	{
+		.words = "store list",
+		.usage = "KEYSPACE [PREFIX]",
+		.summary = "list the keys that start with PREFIX, and their values",
+		.example = "clusterctl store list sensors --limit 100 --after door",
+		.values_min = 1,
+		.values_max = 2,
+		.flags =
+			{
+				{"--after", NULL, "KEY", "start after this key"},
+				{"--limit", NULL, "N", "maximum number of keys to list"},
+				{"--level", NULL, "LEVEL", "other nodes to read from: " LEVELS},
+			},
+		.run = run_store_list,
+	},
+	{
 		.words = "store delete",
 		.usage = "KEYSPACE KEY…",
 		.summary = "delete keys, whether or not they exist",

@@ -11,6 +11,7 @@ extern const struct command_topic commands_store;
 
 int run_store_put(struct context *context, const struct arguments *arguments);
 int run_store_get(struct context *context, const struct arguments *arguments);
+int run_store_list(struct context *context, const struct arguments *arguments);
 int run_store_delete(struct context *context, const struct arguments *arguments);
 int run_store_replicas(struct context *context, const struct arguments *arguments);
 int run_store_forget(struct context *context, const struct arguments *arguments);

@@ -1,9 +1,8 @@
-#include "command.h"
+#include "ask.h"
 #include "markers.h"
 
-#include "base/json.h"
-#include "base/memory.h"
-#include "client/request.h"
+#include "base/json_writer.h"
+#include "client/client.h"
 #include "queries/cluster.h"
 
 #include <inttypes.h>
@@ -11,121 +10,78 @@
 
 /* Who leads, as others see it. */
 
-static void print_leader(enum output_form form, uint64_t token, struct slice value)
-{
-	struct buffer quoted = BUFFER_EMPTY;
-	if (form == OUTPUT_TABLE)
-		output_word(&quoted, value, ' ');
-	else
-		json_quote(&quoted, value);
-	if (form == OUTPUT_TABLE)
-		printf("%" PRIu64 " %s\n", token, buffer_string(&quoted));
-	else
-		printf("{\"token\":%" PRIu64 ",\"value\":%s}\n", token, buffer_string(&quoted));
-	fflush(stdout);
-	buffer_finish(&quoted);
-}
-
 struct shown {
-	uint64_t token; /* of the last leader; 0: none yet */
-	bool vacant;    /* nobody leads now */
-	struct markers markers;
+	enum output_form form;
 	bool is_group;
-	struct buffer leaders; /* of a group, as rows */
-};
-
-struct observed {
-	bool changed;
-	bool over;
+	bool has_leader; /* At least one leader was shown. */
+	bool is_over;
+	struct markers markers;
 	struct clusterd_error error;
 };
 
-static void queue_changed(void *context, const struct clusterd_key *key, const struct clusterd_error *error)
+static void print_leader(const struct shown *shown, const struct clusterd_leader *leader)
 {
-	struct observed *observed = context;
-	(void)key;
-	observed->changed = true;
-	if (error == NULL)
-		return;
-	observed->over = true;
-	observed->error = *error;
-}
-
-/* It may be over for either reason. */
-static void follow(struct context *context, struct observed *observed)
-{
-	if (!client_follow(context->client))
-		observed->over = true;
-}
-
-/* 0: nobody leads, or it is the one that was shown. */
-static int show_leader(struct context *context, const char *name, struct shown *shown, struct clusterd_error *error)
-{
-	uint64_t token;
-	char *value;
-	size_t size;
-	if (shown->is_group) {
-		int failure = show_group_leaders(context, name, &shown->leaders);
-		shown->token = shown->leaders.size > strlen("[]");
-		error->code = failure;
-		snprintf(error->text, sizeof error->text, "%s", context->error.text);
-		return failure;
+	struct buffer line = BUFFER_EMPTY;
+	struct json_writer json = {.out = &line};
+	struct slice value = {leader->value, leader->value_size};
+	if (shown->form == OUTPUT_TABLE) {
+		if (shown->is_group)
+			output_word(&line, slice_of(leader->election), ' ');
+		buffer_format(&line, "%s%" PRIu64 "%s", shown->is_group ? " " : "", leader->token, leader->token != 0 ? " " : "");
+		if (leader->token != 0)
+			output_word(&line, value, ' ');
+	} else {
+		json_begin_object(&json, NULL);
+		if (shown->is_group)
+			json_write_string(&json, "election", leader->election);
+		json_write_uint(&json, "token", leader->token);
+		(leader->token != 0 ? json_write_slice : json_write_raw)(&json, "value", leader->token != 0 ? value : SLICE("null"));
+		json_end_object(&json);
 	}
-	int code = clusterd_election_leader(client_library(context->client), name, &token, &value, &size, timeout_of(context), error);
-	if (code == CLUSTERD_ERR_NOT_FOUND && !shown->vacant) {
+	puts(buffer_string(&line));
+	fflush(stdout);
+	buffer_finish(&line);
+}
+
+static void leader_told(void *context, const struct clusterd_leader *leader, const struct clusterd_error *error)
+{
+	struct shown *shown = context;
+	if (error != NULL) {
+		shown->error = *error;
+		shown->is_over = true;
+	} else if (leader->token == 0 && !shown->is_group) {
 		markers_print(&shown->markers, "vacant", NULL, 0);
-		shown->vacant = true;
+	} else {
+		shown->has_leader = true;
+		print_leader(shown, leader);
 	}
-	if (code != 0)
-		return code == CLUSTERD_ERR_NOT_FOUND ? 0 : code;
-	if (token != shown->token || shown->vacant)
-		print_leader(context->form, token, (struct slice){value, size});
-	shown->token = token;
-	shown->vacant = false;
+}
+
+static int show_once(struct context *context, const char *name, struct shown *shown)
+{
+	struct clusterd_client *client = client_library(context->client);
+	struct clusterd_leader leader = {.election = name};
+	char *value = NULL;
+	if (shown->is_group)
+		return clusterd_election_list(client, name, leader_told, shown, timeout_of(context), &shown->error);
+	int code = clusterd_election_leader(client, name, &leader.token, &value, &leader.value_size, timeout_of(context),
+	                                    &shown->error);
+	if (code != 0 && code != CLUSTERD_ERR_NOT_FOUND)
+		return code;
+	leader.value = value;
+	leader_told(shown, &leader, NULL);
 	clusterd_free(value);
 	return 0;
 }
 
-/* Each leader, until the watch ends. It looks when the watch knows where it begins, so that no change is missed. */
-static int show_leaders(struct context *context, const char *name, const struct clusterd_watch *watch,
-                        struct observed *observed, struct shown *shown, struct clusterd_error *error)
+static int observe(struct context *context, const char *name, struct shown *shown)
 {
-	int code = 0;
-	while (!observed->over && clusterd_watch_version(watch) == 0)
-		follow(context, observed);
-	while (code == 0 && !observed->over) {
-		observed->changed = false;
-		code = show_leader(context, name, shown, error);
-		if (code != 0 && request_may_pass(code)) {
-			observed->changed = true;
-			code = 0;
-		}
-		while (!observed->changed && !observed->over && code == 0)
-			follow(context, observed);
-	}
-	return code;
-}
-
-static int observe(struct context *context, const char *name, struct shown *shown, struct clusterd_error *error)
-{
-	struct clusterd_watch_options options = CLUSTERD_WATCH_OPTIONS;
-	struct observed observed;
-	char *directory = mem_format("election/%s/", name);
-	int code = 0;
-	options.key = directory;
-	options.prefix = true;
-	options.changed = queue_changed;
-	options.context = &observed;
-	do {
-		observed = (struct observed){0};
-		struct clusterd_watch *watch = clusterd_watch_create(client_library(context->client), &options);
-		code = show_leaders(context, name, watch, &observed, shown, error);
-		clusterd_watch_destroy(watch);
-	} while (code == 0 && observed.error.code == CLUSTERD_ERR_COMPACTED);
-	mem_free(directory);
-	if (code == 0)
-		*error = observed.error;
-	return error->code;
+	struct clusterd_election_watch *watch =
+		clusterd_election_watch_create(client_library(context->client), name, shown->is_group, leader_told, shown);
+	while (!shown->is_over && client_follow(context->client))
+		continue;
+	clusterd_election_watch_destroy(watch);
+	return shown->error.code;
 }
 
 static int print_leaders(struct context *context)
@@ -137,7 +93,6 @@ static int print_leaders(struct context *context)
 
 int run_observe(struct context *context, const struct arguments *arguments)
 {
-	struct clusterd_error error;
 	struct shown shown = {.is_group = flag_given(arguments, "--group")};
 	if (arguments->value_count == 0 && shown.is_group)
 		return FAIL_WITH(EXIT_USAGE, "--group needs the name of a group");
@@ -149,15 +104,12 @@ int run_observe(struct context *context, const struct arguments *arguments)
 	if (code != 0)
 		return code;
 	markers_init(&shown.markers, context, arguments);
-	if (!flag_given(arguments, "--once"))
-		code = observe(context, arguments->values[0], &shown, &error);
-	else
-		code = show_leader(context, arguments->values[0], &shown, &error);
+	shown.form = context->form;
+	code = (flag_given(arguments, "--once") ? show_once : observe)(context, arguments->values[0], &shown);
 	markers_finish(&shown.markers);
-	buffer_finish(&shown.leaders);
 	if (code != 0)
-		return report_failure(context, &error);
-	return shown.token != 0 ? EXIT_DONE : EXIT_FAILED;
+		return report_failure(context, &shown.error);
+	return shown.has_leader ? EXIT_DONE : EXIT_FAILED;
 }
 
 int run_resign(struct context *context, const struct arguments *arguments)
@@ -168,4 +120,40 @@ int run_resign(struct context *context, const struct arguments *arguments)
 		return code;
 	code = clusterd_election_resign(client_library(context->client), arguments->values[0], timeout_of(context), &error);
 	return code != 0 ? report_failure(context, &error) : EXIT_DONE;
+}
+
+static int report_group(struct context *context, const struct clusterd_error *error)
+{
+	return error->code == CLUSTERD_ERR_INVALID ? FAIL_WITH(EXIT_USAGE, "%s", error->text) : report_failure(context, error);
+}
+
+int run_election_group(struct context *context, const struct arguments *arguments)
+{
+	struct clusterd_error error;
+	bool rebalances = flag_given(arguments, "--auto-rebalance");
+	if (rebalances && flag_given(arguments, "--remove"))
+		return FAIL_WITH(EXIT_USAGE, "--remove dissolves the group, so it cannot go with --auto-rebalance");
+	int code = need_client(context);
+	if (code != 0)
+		return code;
+	struct clusterd_client *client = client_library(context->client);
+	if (flag_given(arguments, "--remove"))
+		code = clusterd_election_group_remove(client, arguments->values[0], timeout_of(context), &error);
+	else
+		code = clusterd_election_group(client, arguments->values[0], rebalances, timeout_of(context), &error);
+	return code != 0 ? report_group(context, &error) : EXIT_DONE;
+}
+
+/* After a timeout, `report` would spend more time on asking why. */
+int run_election_rebalance(struct context *context, const struct arguments *arguments)
+{
+	struct clusterd_error error;
+	msec deadline = context->timeout_given && timeout_of(context) >= 0 ? timers_now() + context->timeout : MSEC_NEVER;
+	int code = need_client(context);
+	if (code != 0)
+		return code;
+	code = clusterd_election_rebalance(client_library(context->client), arguments->values[0], client_left(deadline), &error);
+	if (code == CLUSTERD_ERR_TIMEOUT)
+		return FAIL_WITH(EXIT_TIME, "%s", error.text);
+	return code != 0 ? report_group(context, &error) : EXIT_DONE;
 }

@@ -4,7 +4,6 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "lang/parser.h"
-#include "records/election_keys.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -29,7 +28,7 @@ struct holder {
 	struct clusterd_contender *contender;
 	bool settled; /* it holds, or has lost */
 	bool lost;
-	bool yields;    /* `election rebalance` has asked it to step down, which also sets `lost` */
+	bool yields;    /* It was asked to step down, which also sets `lost` */
 	bool signalled; /* its command was told to stop from outside */
 	uint64_t token;
 	struct clusterd_error error; /* why it is lost */
@@ -184,6 +183,7 @@ static void standing_changed(void *context, enum clusterd_standing standing, uin
 	struct holder *holder = context;
 	holder->settled = true;
 	holder->lost = standing == CLUSTERD_LOST;
+	holder->yields = clusterd_contender_yields(holder->contender);
 	if (holder->lost)
 		holder->error = *error;
 	else
@@ -231,34 +231,6 @@ static int keep(struct holder *holder, const struct arguments *arguments)
 	return EXIT_DONE;
 }
 
-/* A token that may not read the key just never steps down. */
-static void asked_to_yield(void *context, const struct clusterd_key *key, const struct clusterd_error *error)
-{
-	struct holder *holder = context;
-	char token[24];
-	snprintf(token, sizeof token, "%" PRIu64, holder->token);
-	if (error == NULL && key != NULL && !key->deleted && !holder->lost &&
-	    slice_is((struct slice){key->value, key->value_size}, token))
-		holder->lost = holder->yields = true;
-}
-
-static int hold(struct holder *holder, const struct arguments *arguments)
-{
-	if (!leads(holder) || strchr(holder->name, '/') == NULL)
-		return keep(holder, arguments);
-	struct clusterd_watch_options options = CLUSTERD_WATCH_OPTIONS;
-	char *key = mem_format(ELECTION_YIELD_PREFIX "%s", holder->name);
-	options.key = key;
-	options.state = true;
-	options.changed = asked_to_yield;
-	options.context = holder;
-	struct clusterd_watch *watch = clusterd_watch_create(client_library(holder->context->client), &options);
-	int code = keep(holder, arguments);
-	clusterd_watch_destroy(watch);
-	mem_free(key);
-	return code;
-}
-
 /* That there is a leader, without which nobody gets anything, is to be known in time; the wait for the lock itself has no limit, unless
  * one is given. `ret_wanted`: somebody has it, or waits for it. */
 static int look_for_leader(struct holder *holder, bool *ret_wanted)
@@ -304,9 +276,11 @@ static int contend(struct holder *holder, struct slice value, msec ttl, msec pat
 	} else if (!holder->settled) {
 		struct clusterd_error why; /* only the library knows whether another client holds it */
 		code = clusterd_contender_wait(holder->contender, NULL, 0, &why) != 0 ? report_failure(context, &why)
-		                                                                      : hold(holder, arguments);
+		                                                                      : keep(holder, arguments);
 	} else {
-		code = holder->lost ? report_failure(context, &holder->error) : hold(holder, arguments);
+		code = holder->yields ? EXIT_FAILED
+		       : holder->lost ? report_failure(context, &holder->error)
+		                      : keep(holder, arguments);
 	}
 	clusterd_contender_leave(holder->contender, LEAVE_MS, NULL);
 	clusterd_contender_destroy(holder->contender);

@@ -13,6 +13,8 @@ int apply_delete_key(struct machine *machine, const Log__Entry *command, struct 
 int apply_transact(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
 /* Those that are not there have version 0. */
 int key_stat(struct machine *machine, struct slice key, struct catalog_key *ret_key);
+/* Writes a key without a lease. */
+int key_set(struct machine *machine, struct slice key, struct slice value);
 /* Deletes one that is there. `key` may be in the machine's scratch. */
 int key_remove(struct machine *machine, struct slice key, const struct catalog_key *before);
 /* The same, without what follows from it for jobs and elections. */
@@ -22,6 +24,8 @@ int changes_drop(struct machine *machine);
 
 /* elections.c: chooses the next leader if the key, which was created at that version, has led an election of a group. */
 int elections_key_removed(struct machine *machine, struct slice key, uint64_t created);
+/* Starts to rebalance a group that asks for it, if the new key is that of a candidate. */
+int elections_key_created(struct machine *machine, struct slice key, uint64_t lease);
 
 /* leases.c */
 int leases_load(struct machine *machine, struct error *error);

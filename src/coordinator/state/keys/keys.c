@@ -110,11 +110,13 @@ static int key_write(struct machine *machine, const Log__Write *write, const str
 	int code = catalog_key_put(machine->catalog, &after);
 	if (code == 0 && before->lease != write->lease)
 		code = lease_rebind(machine, to_slice(write->key), before->lease, write->lease);
-	return code == 0 ? note_change(machine, &after) : code;
+	if (code == 0)
+		code = note_change(machine, &after);
+	return code == 0 && before->version == 0 && after.lease != 0 ? elections_key_created(machine, after.key, after.lease) : code;
 }
 
 /* A put without a lease does not depend on the key's former state. */
-static int key_set(struct machine *machine, struct slice key, struct slice value)
+int key_set(struct machine *machine, struct slice key, struct slice value)
 {
 	struct catalog_key after = {.key = key, .value = value, .version = machine->applied_index};
 	struct catalog_change change = next_change(machine, &after);
