@@ -14,6 +14,7 @@
 #include "wire/file_rights.h"
 #include "wire/message.h"
 #include "wire/request_changes.h"
+#include "workflow/jobs/job.h"
 
 #include <inttypes.h>
 
@@ -440,21 +441,37 @@ static bool is_in_namespace(const Clusterd__Wire__Request *message)
 	return message->caller == NULL || message->caller->role != TOKEN_ROLE_SUBMIT || is_of_pipeline(message);
 }
 
+/* A tool for the whole cluster, such as a restore, chooses no namespace and sends stored names. Only these requests store a
+ * name that need not exist, so they write to the namespace of that name. */
+static struct slice prefix_of_new_name(const Clusterd__Wire__Request *message)
+{
+	const char *name = "";
+	if (message->body_case == BODY(PUT_SECRET))
+		name = message->put_secret->name;
+	else if (message->body_case == BODY(CREATE_VOLUME))
+		name = message->create_volume->name;
+	else if (message->body_case == BODY(CHANGE_VOLUME) && message->change_volume->move_to[0] != '\0')
+		name = strcmp(message->change_volume->job, SHARED_VOLUME_JOB) == 0 ? message->change_volume->name
+		                                                                   : message->change_volume->job;
+	return name_prefix(slice_of(name));
+}
+
 /* A command that only ends something, or that is for the whole cluster, must not create the namespace. */
 void request_mark_command(const struct request *request, struct arena *arena, Log__Entry *command)
 {
 	const Clusterd__Wire__Request *message = request->message;
 	struct buffer person = BUFFER_EMPTY;
-	char prefix[NAME_PREFIX_SIZE];
-	if (!is_in_namespace(message) || command_kind(command) == COMMAND_OPEN_SESSION ||
+	char chosen[NAME_PREFIX_SIZE];
+	struct slice prefix = is_in_namespace(message) ? request_prefix(request, chosen) : prefix_of_new_name(message);
+	if (prefix.size == 0 || command_kind(command) == COMMAND_OPEN_SESSION ||
 	    command_kind(command) == COMMAND_CLOSE_SESSION || command_kind(command) == COMMAND_DELETE_NAMESPACE ||
 	    (request_type_of(message)->reach != REACH_NAMESPACE && !request_handler_of(message)->creates_namespace))
 		return;
-	command->prefix = bytes_of(arena_string(arena, request_prefix(request, prefix)));
+	command->prefix = bytes_of(arena_string(arena, prefix));
 	if (request_person(request) != NULL)
 		buffer_append_string(&person, request_person(request));
-	else if (namespace_is_personal(slice_of(prefix))) /* The state machine compares it again. */
-		catalog_namespace_read(request->node->catalog, slice_of(message->namespace_name), &person);
+	else if (namespace_is_personal(prefix)) /* The state machine compares it again. */
+		catalog_namespace_read(request->node->catalog, name_namespace(prefix), &person);
 	command->person = bytes_of(arena_string(arena, buffer_slice(&person)));
 	buffer_finish(&person);
 }

@@ -66,4 +66,12 @@ staging job stop copy --wait >/dev/null
 staging host-path forget "$work/staged" --node b >/dev/null || fail "staging cannot forget its path"
 said=$(staging volume move copy data --node a) || fail "the move fails: $said"
 same "the volume of staging moves" "$(value_of a "SELECT node FROM volume WHERE job = 'staging~copy'")" a
+if installed restic; then
+	said=$(of a namespace delete staging --yes 2>&1) || fail "staging is not deleted: $said"
+	said=$(staging backup restore --volume copy/data) || fail "the volume of a deleted namespace is not restored: $said"
+	same "a restore creates the namespace" "$(value_of a "SELECT name FROM namespace")" staging
+	said=$(staging apply --project shop "$work/jobs/copy.flow") || fail "its project is refused: $said"
+	until_true "whose task has the old data" is_staged xx
+	staging job stop copy --wait >/dev/null
+fi
 finish

@@ -37,6 +37,8 @@ CLUSTERD=$released/src/daemon/clusterd start a
 until_true "release 0.11 has its version" has_version 12
 write zeroth && must process register pr.flow
 of a namespace delete pr || fail "release 0.11 does not delete an empty namespace"
+echo hidden | of a secret put lost~password >/dev/null || fail "release 0.11 does not store a secret without its namespace"
+of a volume create kept~data --node a >/dev/null 2>&1 || fail "release 0.11 does not store a volume without its namespace"
 stop_member a && restart a
 until_true "the cluster is upgraded" has_version 13
 has "the name is used up" "$(pr kv put a b)" "remove them with \`clusterctl namespace delete"
@@ -44,6 +46,12 @@ of a kv put pr~mine 1 >/dev/null
 has "a key of default with that prefix is never deleted" "$(of a namespace delete pr --yes 2>&1)" "the namespace default has keys"
 of a kv delete pr~mine >/dev/null
 same "otherwise a deletion frees the name" "$(of a namespace delete pr 2>&1)" ""
+has "a secret without its namespace uses up the name too" "$(of a --namespace lost kv put a b 2>&1)" "namespace delete"
+for name in lost kept; do
+	has "the deletion of $name must be confirmed" "$(of a namespace delete $name 2>&1)" "add --yes"
+	of a namespace delete $name --yes 2>out || fail "the name $name is not freed: $(cat out)"
+done
+is a 0 "SELECT (SELECT count(*) FROM secret) + (SELECT count(*) FROM volume) AS n" || fail "their secret or volume stays"
 
 # ---- A live agent ----
 for name in b c; do start $name --join "$(address_of a)"; done

@@ -6,6 +6,23 @@
 #include "coordinator/state/jobs/internal.h"
 #include "records/part.h"
 
+/* `default` can have a key or a queue with a tilde, but no such secret or volume. Those are left from a deleted namespace. */
+static bool is_left_over(struct slice what)
+{
+	return slice_is(what, "secrets") || slice_is(what, "volumes") || slice_is(what, LEFT_DEFINITIONS);
+}
+
+int namespace_name_is_used(struct catalog *catalog, struct slice name)
+{
+	struct buffer what = BUFFER_EMPTY;
+	int code = catalog_namespace_has_definitions(catalog, name);
+	if (code == 0 && !slice_is(name, NAMESPACE_DEFAULT) &&
+	    (code = catalog_namespace_find_content(catalog, name, SLICE(""), &what)) == 0)
+		code = what.size != 0;
+	buffer_finish(&what);
+	return code;
+}
+
 /* Returns 1 if the namespace exists, and otherwise 0. Either way it may refuse the command. */
 static int check(struct machine *machine, struct slice name, struct slice person, struct answer *ret_answer)
 {
@@ -29,8 +46,7 @@ static int check(struct machine *machine, struct slice name, struct slice person
 		                           "cannot create the namespace %.*s, because the cluster has %s that begin "
 		                           "with that name and a tilde; choose another name%s",
 		                           SLICE_ARGS(name), buffer_string(&text),
-		                           machine->version >= FEATURE_FULL_DELETE &&
-		                                           slice_is(buffer_slice(&text), LEFT_DEFINITIONS)
+		                           machine->version >= FEATURE_FULL_DELETE && is_left_over(buffer_slice(&text))
 		                                   ? ", or remove them with `clusterctl namespace delete`"
 		                                   : "");
 	buffer_finish(&text);
@@ -53,15 +69,15 @@ int apply_in_namespace(struct machine *machine, const Log__Entry *command,
 	                 : error_set(error, code, "the catalog cannot be written: %s", catalog_error(machine->catalog));
 }
 
-/* Returns 1 if there is something to delete: a namespace, or the definitions that a deletion by release 0.11 has left. The
- * other things with the prefix of such a name belong to `default`, so they are never deleted. */
+/* Returns 1 if there is something to delete: a namespace, or the definitions, secrets and volumes that release 0.11 has
+ * stored without one. The other things with the prefix of such a name belong to `default`, so they are never deleted. */
 static int check_deletion(struct machine *machine, const Log__DeleteNamespace *command, struct answer *ret_answer)
 {
 	struct slice name = to_slice(command->name);
 	struct buffer what = BUFFER_EMPTY;
 	int exists = catalog_namespace_read(machine->catalog, name, NULL);
 	int code = exists == 0 && machine->version >= FEATURE_FULL_DELETE
-	                   ? catalog_namespace_has_definitions(machine->catalog, name)
+	                   ? namespace_name_is_used(machine->catalog, name)
 	                   : exists;
 	if (code == 0)
 		*ret_answer = answer_error(ERR_NOT_FOUND, "there is no namespace %.*s", SLICE_ARGS(name));
@@ -71,10 +87,11 @@ static int check_deletion(struct machine *machine, const Log__DeleteNamespace *c
 	if ((code = jobs_flush(machine)) == 0)
 		code = catalog_namespace_find_content(machine->catalog, name,
 		                                      slice_of(ignores_mode ? COMPOSE_MODE_KEY : ""), &what);
-	if (what.size != 0 && exists)
+	bool is_own = exists || is_left_over(buffer_slice(&what));
+	if (what.size != 0 && is_own && !command->with_content)
 		*ret_answer = answer_error(ERR_CONFLICT, "the namespace %.*s still has %s; delete them first",
 		                           SLICE_ARGS(name), buffer_string(&what));
-	else if (what.size != 0)
+	else if (what.size != 0 && !is_own)
 		*ret_answer = answer_error(
 			ERR_CONFLICT,
 			"cannot free the name %.*s, because the namespace default has %s that begin with "

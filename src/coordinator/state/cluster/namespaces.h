@@ -9,5 +9,7 @@ int apply_in_namespace(struct machine *machine, const Log__Entry *command,
                        int (*apply)(struct machine *, const Log__Entry *, struct answer *, struct error *),
                        struct answer *ret_answer, struct error *error);
 int apply_delete_namespace(struct machine *machine, const Log__Entry *command, struct answer *ret_answer);
+/* Returns 1 if something has the prefix of this name, which no namespace has, and otherwise 0 or an ERR_. */
+int namespace_name_is_used(struct catalog *catalog, struct slice name);
 
 #endif

@@ -1,6 +1,7 @@
 /* Begins the deletion of a namespace, or describes what it would delete and how far it has come. */
 #include "catalog/tables/namespaces.h"
 #include "coordinator/state/cluster/namespace_deletion.h"
+#include "coordinator/state/cluster/namespaces.h"
 #include "node/api/handlers.h"
 #include "node/api/namespaces.h"
 #include "node/jobs/jobs.h"
@@ -15,7 +16,7 @@ static void describe(const struct request *request, struct slice name)
 	struct json_writer json = {.out = &text};
 	int found = catalog_namespace_read(node->catalog, name, nullptr);
 	if (found == 0)
-		found = catalog_namespace_has_definitions(node->catalog, name);
+		found = namespace_name_is_used(node->catalog, name);
 	int code = found == 1 ? catalog_deletion_read(node->catalog, name, &row) : found;
 	const char *old = row.state == DELETION_EMPTIED ? deletions_find_old_member(node, &member) : nullptr;
 	json_begin_object(&json, nullptr);
