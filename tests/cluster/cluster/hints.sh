@@ -35,6 +35,8 @@ advises() { # CODE PART COMMAND...
 	has "${*:4}" "$(cat said)" "$2"
 }
 advises 2 'did you mean "kv put"?' ctl kv set a b
+advises 2 'the first write with --namespace NAME creates' ctl namespace create staging
+advises 2 'set CLUSTERD_CONTEXT=NAME' ctl context use dev
 advises 2 'did you mean "kv delete"?' ctl kv revoke a
 advises 2 'did you mean "setting list"?' ctl setting get retention
 advises 2 'did you mean "job stop"?' ctl job cancel 1
