@@ -9,6 +9,7 @@
 #include "os/file.h"
 #include "os/file_glob.h"
 #include "records/namespace.h"
+#include "sandbox/temporary.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -29,7 +30,7 @@ struct namespace_removal {
 	struct loop_watch *watch;
 	char name[NAMESPACE_MAX + 1];
 	uint64_t stamp;
-	char *stamp_path, *volumes, *temporary[2];
+	char *stamp_path, *volumes, *temporary[3];
 	bool has_failed; /* The thread sets this. */
 	bool has_ended;
 	msec retry_at;
@@ -89,8 +90,8 @@ static void remove_files(struct job *job)
 		globfree(&found);
 		mem_free(pattern);
 	}
-	remove_path(removal, removal->temporary[0]);
-	remove_path(removal, removal->temporary[1]);
+	for (size_t i = 0; i < sizeof removal->temporary / sizeof *removal->temporary; i++)
+		remove_path(removal, removal->temporary[i]);
 	removal->has_failed = removal->has_failed || !store_stamp(removal->stamp_path, removal->stamp, FILE_SYNCED);
 }
 
@@ -108,8 +109,8 @@ void host_close_removal(struct host *host)
 	jobs_destroy(host->removal->thread);
 	mem_free(host->removal->stamp_path);
 	mem_free(host->removal->volumes);
-	mem_free(host->removal->temporary[0]);
-	mem_free(host->removal->temporary[1]);
+	for (size_t i = 0; i < sizeof host->removal->temporary / sizeof *host->removal->temporary; i++)
+		mem_free(host->removal->temporary[i]);
 	mem_free(host->removal);
 	host->removal = nullptr;
 }
@@ -140,6 +141,7 @@ static void begin(struct host *host, const char *name, uint64_t stamp)
 		.stamp_path = mem_format(STAMP_FILE, host->config->data_dir),
 		.volumes = volume_directory_of(host->config),
 		.temporary = {mem_format("%s/%s", policy->tmp_parent.data, name),
+	                      mem_format("%s/%s" OWN_VAR_TMP_SUFFIX, policy->tmp_parent.data, name),
 	                      mem_format("%s/%s", policy->shm_parent.data, name)},
 		.retry_at = loop_now(host->loop) + RETRY_MS,
 	};

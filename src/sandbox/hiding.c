@@ -248,8 +248,8 @@ void hiding_explain(struct isolated *isolated, struct start_report *report)
 		return;
 	const char *remedy = program[0] == '/' ? remedy_for(isolated, program) : NULL;
 	if (remedy == NULL && isolated->request.own_tmp.size != 0 && report->failure == ENOENT &&
-	    path_within(program, "/tmp"))
-		remedy = "its namespace has its own /tmp; move it, or add it to `files`";
+	    (path_within(program, "/tmp") || path_within(program, "/var/tmp")))
+		remedy = "its namespace has its own /tmp and /var/tmp; move it, or add it to `files`";
 	if (remedy != NULL) {
 		snprintf(report->text, sizeof report->text, "could not be executed: %.100s: %s", program, remedy);
 	} else if (isolated->account.switches) { /* The program may be on the PATH, or name an interpreter. */

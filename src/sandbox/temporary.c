@@ -1,9 +1,11 @@
-/* Gives a command without a sandbox the /tmp and /dev/shm of its namespace. They are directories of the node, which all work
- * of that namespace shares there, and which are mounted over the node's own.
+/* Gives a command without a sandbox the /tmp, /var/tmp and /dev/shm of its namespace. They are directories of the node,
+ * which all work of that namespace shares there, and which are mounted over the node's own.
  *
  * The working directory, a volume or a declared path may lie in the node's /tmp. The entry of /tmp that contains it is then
  * mounted again, before hiding.c covers the node's files. Other work can change these directories, so no link is followed
  * in them. This code may share the runner's memory, so it allocates nothing. */
+#include "sandbox/temporary.h"
+
 #include "sandbox/internal.h"
 
 #include <errno.h>
@@ -19,7 +21,7 @@ constexpr int OPEN_FLAGS = O_PATH | O_NOFOLLOW | O_CLOEXEC;
 
 struct replacement {
 	struct isolated *isolated;
-	char root[PATH_MAX]; /* This is /tmp or /dev/shm, without links. */
+	char root[PATH_MAX]; /* This is the directory that is replaced, without links. */
 	int of_node, own;
 	bool is_needed_whole; /* The command needs `root` itself. */
 };
@@ -84,33 +86,45 @@ static void keep_all_visible(struct replacement *replacement, struct isolation_p
 	}
 }
 
-/* Only the daemon may enter the parent of `own`. */
-static void replace(struct isolated *isolated, const char *root, struct slice own)
+/* Returns false if there is nothing to replace. Only the daemon may enter the parent of `own`. */
+static bool prepare(struct replacement *replacement, const char *root, struct slice own, const char *suffix)
 {
-	const struct isolation_request *request = &isolated->request;
-	struct replacement replacement = {.isolated = isolated};
 	char path[PATH_MAX];
-	if (own.size == 0 || realpath(root, replacement.root) == nullptr)
-		return;
-	snprintf(path, sizeof path, "%s", own.data);
+	if (realpath(root, replacement->root) == nullptr)
+		return false;
+	snprintf(path, sizeof path, "%s%s", own.data, suffix);
 	char *name = strrchr(path, '/');
 	*name++ = '\0';
-	int parent = open_own(&replacement, AT_FDCWD, path, S_IFDIR | 0700);
-	replacement.own = open_own(&replacement, parent, name, S_IFDIR | S_ISVTX | 0777);
-	replacement.of_node = open(replacement.root, OPEN_FLAGS);
-	keep_visible(&replacement, isolated->directory);
-	keep_all_visible(&replacement, request->volume_sources);
-	keep_all_visible(&replacement, request->read_only);
-	keep_all_visible(&replacement, request->writable);
-	if (!replacement.is_needed_whole)
-		mount_over(&replacement, replacement.own, replacement.of_node);
+	int parent = open_own(replacement, AT_FDCWD, path, S_IFDIR | 0700);
+	replacement->own = open_own(replacement, parent, name, S_IFDIR | S_ISVTX | 0777);
+	replacement->of_node = open(replacement->root, OPEN_FLAGS);
 	close(parent);
-	close(replacement.own);
-	close(replacement.of_node);
+	return true;
 }
 
+static void replace(struct replacement *replacement)
+{
+	const struct isolation_request *request = &replacement->isolated->request;
+	keep_visible(replacement, replacement->isolated->directory);
+	keep_all_visible(replacement, request->volume_sources);
+	keep_all_visible(replacement, request->read_only);
+	keep_all_visible(replacement, request->writable);
+	if (!replacement->is_needed_whole)
+		mount_over(replacement, replacement->own, replacement->of_node);
+	close(replacement->own);
+	close(replacement->of_node);
+}
+
+/* The data directory may lie in any of the three, so all are opened before the first is replaced. */
 void temporary_mount(struct isolated *isolated)
 {
-	replace(isolated, "/tmp", isolated->request.own_tmp);
-	replace(isolated, "/dev/shm", isolated->request.own_shm);
+	const struct isolation_request *request = &isolated->request;
+	if (request->own_tmp.size == 0)
+		return;
+	struct replacement all[] = {{.isolated = isolated}, {.isolated = isolated}, {.isolated = isolated}};
+	size_t count = prepare(&all[0], "/var/tmp", request->own_tmp, OWN_VAR_TMP_SUFFIX);
+	count += prepare(&all[count], "/tmp", request->own_tmp, "");
+	count += prepare(&all[count], "/dev/shm", request->own_shm, "");
+	for (size_t i = 0; i < count; i++)
+		replace(&all[i]);
 }

@@ -33,7 +33,7 @@ use() {
 	cat >shop/shop.flow <<-END
 		job db { type = service  cpu = 0.1  ports = ["sql"]  volumes = {data: "data"}  files = ["note.txt"]  stop_grace = 0s
 			env = {CLUSTERD_DNS: "node"}  update = {min_healthy: 0s, drain: 0s}
-			script = "ls data; echo $2 | tee data/rows; [ ! -e $data/token ] && echo $2 >/tmp/$2; exec sleep 600" }
+			script = "ls data; echo $2 | tee data/rows; [ ! -e $data/token ] && echo $2 | tee /var/tmp/$2 >/tmp/$2; exec sleep 600" }
 		process Say() -> Text { exec = ["sh", "-c", "echo $2 >&2; echo $2"]  stdout = text  rate = "1/h" }
 		process Big() -> Text { exec = ["echo", "$2"]  stdout = text  cpu = 0.1 }
 		process Fail() -> () { exec = ["sh", "-c", "echo $2 >&2; false"]  retries = 0 }

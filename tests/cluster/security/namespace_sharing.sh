@@ -19,7 +19,7 @@ cd "$work" && chmod 755 . && mkdir bin && cp "$1" "$2" bin/ || exit 1
 [ ${#as_daemon[@]} = 0 ] || chown -R daemon: "$work"
 mark=mark-${work##*/}
 remove_marks() {
-	rm -f "/tmp/$mark" "/dev/shm/$mark"
+	rm -f "/tmp/$mark" "/var/tmp/$mark" "/dev/shm/$mark"
 	for found in /dev/shm/clusterd-*/staging/"$mark"; do [ ! -e "$found" ] || rm -rf "${found%/staging/*}"; done
 }
 trap 'remove_marks; cleanup' EXIT
@@ -47,20 +47,20 @@ beside() {
 start_node
 
 # ---- Temporary files ----
-read_marks="echo \$(cat /tmp/$mark /dev/shm/$mark 2>/dev/null)."
+read_marks="echo \$(cat /tmp/$mark /var/tmp/$mark /dev/shm/$mark 2>/dev/null)."
 for name in default staging; do
 	run $name 'job db { type = service  cpu = 0.5  ports = ["sql"]  volumes = {data: "data"}  env = {CLUSTERD_DNS: "node"}
 		stop_grace = 0s  update = {min_healthy: 0s, drain: 0s}
-		script = "echo '$name' | tee /tmp/'"$mark"' /dev/shm/'"$mark"' $(realpath data)/rows $PWD/own; exec sleep 600" }' >out || fail "db is refused: $(cat out)"
+		script = "echo '$name' | tee /tmp/'"$mark"' /var/tmp/'"$mark"' /dev/shm/'"$mark"' $(realpath data)/rows $PWD/own; exec sleep 600" }' >out || fail "db is refused: $(cat out)"
 	has_written() { of "$name" job logs db | grep -qx "$name"; }
 	until_true "the database of $name runs" has_written
 done
-same "default has the node's temporary files" "$(cat "/tmp/$mark" "/dev/shm/$mark" | xargs)" "default default"
-same "a step has those of the tasks of its namespace" "$(step staging '' "$read_marks")" "staging staging."
-same "as has one with resources" "$(step staging 'cpu = 0.1' "$read_marks")" "staging staging."
-same "and a command beside a task" "$(beside staging "$read_marks")" "staging staging."
+same "default has the node's temporary files" "$(cat "/tmp/$mark" "/var/tmp/$mark" "/dev/shm/$mark" | xargs)" "default default default"
+same "a step has those of the tasks of its namespace" "$(step staging '' "$read_marks")" "staging staging staging."
+same "as has one with resources" "$(step staging 'cpu = 0.1' "$read_marks")" "staging staging staging."
+same "and a command beside a task" "$(beside staging "$read_marks")" "staging staging staging."
 same "another namespace has none" "$(step other '' "$read_marks")" .
-same "trusted work has the node's" "$(step staging 'trusted = true' "$read_marks")" "default default."
+same "trusted work has the node's" "$(step staging 'trusted = true' "$read_marks")" "default default default."
 same "the working directory and the volume stay" "$(beside staging 'echo $(cat "$PWD/own" "$(realpath data)/rows")')" "staging staging"
 same "the node's files stay hidden" "$(step other '' "cat $data/token $data/namespace-tmp/staging/$mark 2>/dev/null; echo .")" .
 printf 'process P() -> () { exec = ["/tmp/%s"] retries = 0 } workflow Lost() -> () { P() }' "$mark" >lost.flow
@@ -75,7 +75,7 @@ same "unless it has another" "$(port_of staging db.default)" "$production"
 stop_node
 start_node
 until_true "the tasks are adopted" eval '[ "$(port_of staging db)" = "$own" ]'
-same "and keep their temporary files" "$(beside staging "$read_marks")" "staging staging."
+same "and keep their temporary files" "$(beside staging "$read_marks")" "staging staging staging."
 [ "$mode" != root ] || { finish && exit; } # The rest does not depend on the daemon's user.
 
 # ---- Quotas and priorities ----
@@ -87,7 +87,13 @@ has "a job that can never fit is refused" "$(tests 'cpu = 2')" "the quota of nam
 tests 'cpu = 0.5' >out || fail "the quota of everyone applies to a namespace: $(cat out)"
 until_true "a task over the quota waits" waits_for "quota: namespace:staging may reserve 1 CPU"
 has "the list has its use" "$(of default quota list -o jsonl)" '"owner":"namespace:staging","cpu":1,"reserved_cpu":1,"memory":null'
-of default quota set namespace:third --cpu 1 || fail "the quota of a future namespace is refused"
+same "the quota of a future namespace says so" "$(of default quota set namespace:third --cpu 1; echo $?)" \
+	"clusterctl: warning: there is no namespace third yet; the quota applies once it exists
+0"
+same "that of an existing one does not" "$(of default quota set namespace:staging --cpu 1)" ""
+has "a namespace is not taken for a person" "$(of default quota set staging --cpu 1)" "give namespace:staging"
+of default token create person --role submit --user other >out || fail "a personal token is refused: $(cat out)"
+{ of default quota set other --cpu 1 && of default quota delete other; } || fail "a person cannot have the name of a namespace"
 ctl --namespace staging token create deployer --role view >staging.token
 same "a team lists only its own quota" "$("$CLUSTERCTL" --address "$(head -n 1 "$data/endpoint")" --token-file staging.token \
 	quota list -o jsonl 2>&1 | cut -d, -f1-3)" '{"owner":"namespace:staging","cpu":1,"reserved_cpu":1'
@@ -143,6 +149,8 @@ of default apply --project shop shop >out || fail "the project is refused: $(cat
 of default job stop site >/dev/null
 until_true "the project stops" has_ended default site
 has "a stopped project keeps its host" "$(run staging "$(site '*.test')")" "overlaps a route of another namespace"
+query=$(run staging "$(site shop.test)" | sed -n 's/.*find its job: clusterctl //p')
+has "the refusal has a command that shows it" "$(eval "CLUSTERD_NAMESPACE=staging ctl $query" | xargs)" "site 1 shop.test"
 site new.test >shop/site.flow
 of default apply --project shop shop >out || fail "the project does not start again: $(cat out)"
 run staging "$(site shop.test)" >out || fail "a host that the project has given up stays taken: $(cat out)"

@@ -2,6 +2,7 @@
 #include "ask.h"
 
 #include "base/duration.h"
+#include "queries/cluster.h"
 #include "queries/people.h"
 #include "records/policy.h"
 #include "workflow/jobs/job.h"
@@ -143,7 +144,14 @@ int run_quota_set(struct context *context, const struct arguments *arguments)
 	if (body->cpu == POLICY_KEEP && body->memory == POLICY_KEEP && body->gpus == POLICY_KEEP &&
 	    body->max_priority == 0)
 		return FAIL_WITH(EXIT_USAGE, "give a limit with --cpu, --memory, --gpus or --max-priority");
-	return ask(context, request, NULL);
+	int code = ask(context, request, NULL);
+	if (code != 0 || !owner_is_namespace(slice_of(body->owner)))
+		return code;
+	const char *name = body->owner + strlen(OWNER_NAMESPACE);
+	struct slice row = {};
+	if (ask_row(context, SQL(NAMESPACE_EXISTS, name), &row) == 0 && row.size == 0)
+		print_error("warning: there is no namespace %s yet; the quota applies once it exists", name);
+	return EXIT_DONE;
 }
 
 int run_quota_list(struct context *context, const struct arguments *arguments)

@@ -170,6 +170,11 @@ static bool is_taken(const struct machine *machine, struct slice name, struct sl
 	return search.is_taken && !has_route_for(kept_version(machine, name, &next), host);
 }
 
+/* The refusal names no foreign job, because the caller may be confined. The view `route` would lack the stopped ones. */
+#define FIND_HOLDER                                                                                                 \
+	", or let an administrator find its job: clusterctl --namespace '' sql \"SELECT name, version, value FROM " \
+	"job_setting WHERE setting GLOB 'route*.host'\""
+
 int routes_check_hosts(const struct machine *machine, const struct definition *definition, struct error *error)
 {
 	for (uint32_t i = 0; i < definition->job->route_count; i++) {
@@ -177,8 +182,9 @@ int routes_check_hosts(const struct machine *machine, const struct definition *d
 		if (is_taken(machine, definition->name, host))
 			return error_set(error, ERR_CONFLICT,
 			                 "the host %.*s of job %.*s overlaps a route of another namespace; "
-			                 "choose another host",
-			                 SLICE_ARGS(host), SLICE_ARGS(definition->name));
+			                 "choose another host%s",
+			                 SLICE_ARGS(host), SLICE_ARGS(definition->name),
+			                 machine->version >= FEATURE_KEPT_HOSTS ? FIND_HOLDER : "");
 	}
 	return 0;
 }

@@ -1,6 +1,7 @@
 /* The requests that change partitions and quotas, and that list the quotas with their use. See records/policy.h. */
 #include "base/json_writer.h"
 #include "catalog/tables/jobs/policy.h"
+#include "catalog/tables/namespaces.h"
 #include "node/api/access.h"
 #include "node/api/handlers.h"
 #include "node/api/namespaces.h"
@@ -56,6 +57,19 @@ static int check_owner(struct slice owner, struct error *error)
 	return namespace_check(name, error);
 }
 
+/* Returns 1 if a namespace has this name and the cluster knows no such person, and otherwise 0 or an ERR_. */
+static int names_only_namespace(struct catalog *catalog, struct slice owner)
+{
+	struct catalog_account account;
+	struct buffer use = BUFFER_EMPTY;
+	int code = slice_is(owner, NAMESPACE_DEFAULT) ? 1 : catalog_namespace_read(catalog, owner, nullptr);
+	if (code == 1 && (code = catalog_account_read(catalog, owner, &account)) == 0 &&
+	    (code = catalog_account_find_use(catalog, owner, &use)) == 0)
+		code = account.uid == 0 && use.size == 0;
+	buffer_finish(&use);
+	return code;
+}
+
 void request_set_quota(const struct request *request)
 {
 	const Clusterd__Wire__SetQuota *body = request->message->set_quota;
@@ -64,8 +78,16 @@ void request_set_quota(const struct request *request)
 	                                     .memory = body->memory, .gpus = body->gpus,
 	                                     .max_priority = body->max_priority);
 	bool is_namespace = owner_is_namespace(slice_of(body->owner));
+	int lacks_prefix = body->remove ? 0 : names_only_namespace(request->node->catalog, slice_of(body->owner));
 	if (check_owner(slice_of(body->owner), &error) != 0)
 		request_refuse(request, error.code, "%s", error.text);
+	else if (lacks_prefix < 0)
+		request_catalog_fails(request);
+	else if (lacks_prefix == 1)
+		request_refuse(request, ERR_INVALID,
+		               "%s is a namespace, and no person has that name; give " OWNER_NAMESPACE
+		               "%s, or create that person's token first",
+		               body->owner, body->owner);
 	else if (!is_within(body->cpu, 0, INT32_MAX) || !is_within(body->memory, 0, JOB_MEMORY_MAX) ||
 	         !is_within(body->gpus, 0, INT32_MAX))
 		request_refuse(request, ERR_INVALID, "a limit of a quota is negative or too large");
