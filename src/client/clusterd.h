@@ -335,7 +335,7 @@ enum clusterd_topic_kind {
 	CLUSTERD_TOPIC_STREAM = 1,     /* items with times */
 	CLUSTERD_TOPIC_COLLECTION = 2, /* the whole state, then changes */
 	CLUSTERD_TOPIC_SERVICE = 3,    /* requests and answers */
-	CLUSTERD_TOPIC_KEEPER = 4      /* any number of workers that hold state, of which one is used */
+	CLUSTERD_TOPIC_KEEPER = 4      /* any number of workers with state, or of servers, of which one is used */
 };
 
 struct clusterd_publish_options {

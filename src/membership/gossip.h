@@ -198,8 +198,9 @@ bool gossip_find(const struct gossip *gossip, uint64_t id, struct gossip_member 
 bool gossip_find_name(const struct gossip *gossip, const char *name, struct gossip_member *ret_member);
 /* The one with the next higher id; 0: the first. false: there is none. */
 bool gossip_next(const struct gossip *gossip, uint64_t id, struct gossip_member *ret_member);
+/* Whether the key begins with the prefix, and is longer. */
+bool gossip_key_has_prefix(struct slice key, const char *prefix);
 /* The value of a member's key; false: it has none. */
-bool gossip_key_has_prefix(struct slice key, const char *prefix); /* and is longer than it */
 bool gossip_value(const struct gossip_member *member, const char *key, struct slice *ret_value);
 bool gossip_is_live(const struct gossip_member *member); /* alive or suspect */
 uint64_t gossip_sequence(const struct gossip *gossip);   /* of the last change */

@@ -365,6 +365,7 @@ static void called(void *context, struct clusterd_call *call)
 	served->calls++;
 	CHECK(strcmp(clusterd_call_process(call), "Same1") == 0 && clusterd_call_instance(call) != 0);
 	clusterd_call_heartbeat(call);
+	clusterd_call_set_metadata(call, "{\"by\":\"tour\"}", 13);
 	if (strstr(clusterd_call_arguments(call, NULL), "13") != NULL)
 		clusterd_call_fail(call, "it brings no luck", true);
 	else if (strstr(clusterd_call_arguments(call, NULL), "99") != NULL)
@@ -401,6 +402,11 @@ static void workers(void)
 	CHECK(clusterd_workflow_run(client, "Worked", "{\"n\": 7}", &result, LONG, &error) == 0 &&
 	      strcmp(result, "1") == 0);
 	clusterd_free(result);
+	struct clusterd_reply *reply;
+	CHECK(clusterd_query(client, "SELECT count(*) FROM pi_event WHERE detail LIKE '%\"by\":\"tour\"%'", NULL, 0, &reply,
+	                     LONG, &error) == 0 && strcmp(clusterd_reply_value(reply, NULL), "[[1]]") == 0);
+	clusterd_reply_destroy(reply);
+	CHECK(clusterd_workflow_run(client, "Same1", "{\"n\": 7}", NULL, LONG, &error) == 0);
 	CHECK(clusterd_workflow_run(client, "Worked", "{\"n\": 13}", NULL, LONG, &error) == CLUSTERD_ERR_CONFLICT);
 	CHECK(strstr(error.text, "it brings no luck") != NULL);
 	CHECK(clusterd_workflow_start(client, "Worked", "{\"n\": 99}", NULL, &instance, LONG, &error) == 0);
