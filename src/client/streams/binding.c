@@ -41,8 +41,8 @@ struct clusterd_binding {
 	bool fixed;    /* the cluster is not asked */
 	bool doubted;  /* the connection to it was lost since the cluster has told of it */
 	bool stopping; /* the connected service has sent SERVICE_STOPPING, or its keeper no longer lists it */
-	size_t servers; /* The keeper has so many. It is 0 if the service is no keeper. */
-	size_t failed;  /* So many servers in a row could not be reached. */
+	size_t servers; /* This counts the servers of a keeper, and is otherwise 0. */
+	size_t failed;  /* This counts the failed connections in a row. */
 	size_t sent;   /* calls that were sent and have not ended */
 	struct visitor visitor;
 	struct visit *visit;

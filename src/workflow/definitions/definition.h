@@ -200,7 +200,7 @@ struct definition {
 	uint32_t bound_count;
 	struct process_settings settings; /* processes */
 	struct job_settings *job;         /* jobs: workflow/jobs/job.h */
-	struct program *program;          /* The workflows and processes of .flow files have one. */
+	struct program *program;          /* Only definitions of .flow files have a program. */
 	const bool *used_params;          /* The expression of a word has a flag for each parameter that it names. */
 	struct signal_type *signals;      /* workflows */
 	uint32_t signal_count;

@@ -20,7 +20,7 @@ static uint64_t job;
 	while (!(condition)) \
 	clusterd_client_poll(client, 100)
 
-/* Waits until the topic has so many publications, and checks that they name the same job as all earlier ones. */
+/* Waits until the topic has this number of publications, and checks that they name the same job as all earlier ones. */
 static void await_publications(const char *name, size_t count)
 {
 	static bool knows_job;

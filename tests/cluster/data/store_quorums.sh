@@ -54,6 +54,7 @@ unload b
 load b
 
 must of a store put s key old --level all
+same "a listing omits the purged key" "$(of b store list s --level quorum -o json | grep -o '"key":"[a-z]*"')" '"key":"key"'
 must of b store backup "$work/old.db"
 lose_copy rebuilt
 lose_copy restored "$work/old.db"

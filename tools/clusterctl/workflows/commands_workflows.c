@@ -340,7 +340,7 @@ static const struct command_line commands[] = {
 	{
 		.words = "workflow cancel",
 		.usage = "ID | --all",
-		.summary = "cancel a running workflow and undo its steps, or end a failed one for good",
+		.summary = "cancel a running workflow and undo its steps, or give up a failed one",
 		.example = "clusterctl workflow cancel 12",
 		.values_max = 1,
 		.flags = {BULK_FLAGS},

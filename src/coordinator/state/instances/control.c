@@ -96,7 +96,7 @@ static void note_parent(void *ret_parent, const struct catalog_link *link)
 		*(uint64_t *)ret_parent = link->parent;
 }
 
-/* Ends a failed instance and its failed children for good. It is refused if the work would go on through another instance. */
+/* Cancels a failed instance and its failed children. It is refused if the work would go on through another instance. */
 static int cancel_failed(struct machine *machine, uint64_t id, struct answer *ret_answer)
 {
 	uint64_t fork = 0, parent = 0;
