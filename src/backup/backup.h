@@ -340,6 +340,7 @@ int backup_save_volumes(struct backup *backup, const char *origin, const char *i
 
 /* Stores a JSON array of the keys of the volume's job, as [KEY, VALUE IN HEX], or "" if the job has no `keys`. */
 int backup_read_keys(struct backup *backup, const struct backup_volume *volume, const char **ret_keys);
+const char *backup_keys_member(const char *job); /* An entry of a manifest has that array under this name. */
 /* Replaces the job's keys by those of an entry of a manifest, if it has any. */
 int backup_restore_keys(struct backup *backup, struct slice entry);
 /* The same, unless another volume of the job has data, which the present keys describe. */

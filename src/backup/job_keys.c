@@ -4,17 +4,35 @@
 #include "backup/backup.h"
 
 #include "base/json_reader.h"
+#include "records/namespace.h"
 #include "workflow/jobs/job.h"
 
-#define KEYS_OF_JOB \
-	"FROM kv WHERE key >= '" JOB_KEYS_PREFIX "' || ?1 || '/' AND key < '" JOB_KEYS_PREFIX "' || ?1 || '0'"
+#define KEYS_OF_JOB "FROM kv WHERE key >= ?1 || '/' AND key < ?1 || '0'" /* ?1 is from directory_of. */
+
+static const char *directory_of(struct backup *backup, const char *job)
+{
+	struct buffer key = BUFFER_EMPTY;
+	namespace_key_of_job(JOB_KEYS_PREFIX, slice_of(job), &key);
+	const char *directory = arena_string(&backup->arena, buffer_slice(&key));
+	buffer_finish(&key);
+	return directory;
+}
+
+/* Outside `default`, release 0.11 has written an empty `keys` whatever the job had. To restore that would delete them all. */
+const char *backup_keys_member(const char *job)
+{
+	return name_prefix(slice_of(job)).size == 0 ? "keys" : "namespace_keys";
+}
 
 int backup_read_keys(struct backup *backup, const struct backup_volume *volume, const char **ret_keys)
 {
-	static const char sql[] = "SELECT (SELECT json_group_array(json_array(key, hex(value))) " KEYS_OF_JOB
-				  " AND lease IS NULL)"
-				  " FROM job_setting WHERE name = ?1 AND setting = 'keys' LIMIT 1";
-	return backup_query(backup, sql, volume->job, ret_keys);
+	static const char has_keys[] = "SELECT 1 FROM job_setting WHERE name = ?1 AND setting = 'keys' LIMIT 1";
+	static const char sql[] = "SELECT json_group_array(json_array(key, hex(value))) " KEYS_OF_JOB
+				  " AND lease IS NULL";
+	int code = backup_query(backup, has_keys, volume->job, ret_keys);
+	if (code != EXIT_SUCCESS || **ret_keys == '\0')
+		return code;
+	return backup_query(backup, sql, directory_of(backup, volume->job), ret_keys);
 }
 
 static int put_key(struct backup *backup, const char *key, const char *hex)
@@ -32,11 +50,14 @@ static int put_key(struct backup *backup, const char *key, const char *hex)
 int backup_restore_keys(struct backup *backup, struct slice entry)
 {
 	const char *job = backup_member(backup, entry, "job");
-	struct slice keys = json_get(entry, "keys");
+	struct slice keys = json_get(entry, backup_keys_member(job));
 	const char *text;
+	if (json_kind(keys) != JSON_ARRAY && json_kind(json_get(entry, "keys")) == JSON_ARRAY)
+		fprintf(stderr, "warning: kept the keys of %s, because this backup has not recorded them\n", job);
 	if (json_kind(keys) != JSON_ARRAY)
 		return EXIT_SUCCESS;
-	int code = backup_query(backup, "SELECT json_group_array(json_array(key, version)) " KEYS_OF_JOB, job, &text);
+	int code = backup_query(backup, "SELECT json_group_array(json_array(key, version)) " KEYS_OF_JOB,
+	                        directory_of(backup, job), &text);
 	JSON_EACH (pair, keys) {
 		if (code == EXIT_SUCCESS)
 			code = put_key(backup, backup_text(backup, json_at(pair, 0)),
@@ -61,8 +82,8 @@ int backup_restore_keys_if_alone(struct backup *backup, const struct backup_volu
 	struct backup_volume *volumes;
 	struct slice unused;
 	size_t count;
-	if (json_kind(json_get(entry, "keys")) != JSON_ARRAY)
-		return EXIT_SUCCESS;
+	if (json_kind(json_get(entry, backup_keys_member(volume->job))) != JSON_ARRAY)
+		return backup_restore_keys(backup, entry); /* It changes nothing, but may warn. */
 	int code = backup_list_volumes(backup, &volumes, &count);
 	for (const struct backup_volume *other = volumes; other < volumes + count; other++) {
 		if (strcmp(other->job, volume->job) != 0 || strcmp(other->label, volume->label) == 0)

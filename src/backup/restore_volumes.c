@@ -3,6 +3,7 @@
 #include "backup/backup.h"
 
 #include "base/json_reader.h"
+#include "records/namespace.h"
 #include "records/root_daemon.h"
 
 #include <time.h>
@@ -179,6 +180,22 @@ static int prepare_stamp(struct backup *backup, struct backup_volume *volume)
 	return code;
 }
 
+/* Removes a directory that was imported in vain. It stays if the catalog has the volume on that node, where a task may have
+ * used it, and after an error such as a timeout, which leaves open whether the catalog will change. */
+static void discard_refused(struct backup *backup, const struct backup_volume *imported, int code)
+{
+	static const char sql[] = "SELECT node FROM volume WHERE created AND job || '/' || name || '.' || task = ?1";
+	const char *key = backup_format(backup, "%s/%s.%lu", imported->job, imported->name,
+	                                strtoul(imported->task, nullptr, 10));
+	const char *node;
+	if ((code != ERR_CONFLICT && code != ERR_INVALID && code != ERR_DENIED && code != ERR_NOT_FOUND) ||
+	    backup_query(backup, sql, key, &node) != EXIT_SUCCESS || strcmp(node, imported->node) == 0)
+		return;
+	code = backup_ask_volume(backup, imported, VOLUME_ACTION(DELETE), "", &(struct slice){0});
+	if (code != 0 && code != ERR_NOT_FOUND)
+		backup_fail("cannot remove the imported copy from %s: %s", imported->node, backup->error.text);
+}
+
 /* Does what `volume import` does, with the archive of one of restic's snapshots. */
 static int import_snapshot(struct backup *backup, const struct backup_volume *volume, const char *node,
                            const char *snapshot, bool replace)
@@ -218,6 +235,7 @@ static int import_snapshot(struct backup *backup, const struct backup_volume *vo
 	if (code == 0)
 		code = backup_ask_patiently(backup, BACKUP_REQUEST(CONTINUE_VOLUME, continue_volume, &import.next),
 		                            SLICE(""));
+	bool has_new_directory = code == 0 && !replace;
 	if (code == 0 && replace)
 		code = swap(backup, volume, &import.volume);
 	import.volume.name = volume->name;
@@ -226,12 +244,27 @@ static int import_snapshot(struct backup *backup, const struct backup_volume *vo
 	change.stamp = BACKUP_FIELD(backup_member(backup, adopted, "stamp"));
 	if (code == 0)
 		code = backup_ask(backup, BACKUP_REQUEST(CHANGE_VOLUME, change_volume, &change), SLICE(""));
-	return code == 0 ? EXIT_SUCCESS : backup_fail("cannot restore %s: %s", volume->label, backup->error.text);
+	if (code == 0)
+		return EXIT_SUCCESS;
+	backup_fail("cannot restore %s: %s", volume->label, backup->error.text);
+	if (has_new_directory)
+		discard_refused(backup, &import.volume, code);
+	return EXIT_FAILURE;
 }
 
 const char *backup_restored_key(struct backup *backup, const struct backup_volume *volume)
 {
 	return backup_format(backup, "cluster_backup/restored/%s/%s/%s", volume->job, volume->name, volume->task);
+}
+
+/* `volume adopt` knows only the short names of its namespace, and can write only there. */
+static const char *adopted_key(struct backup *backup, const struct backup_volume *volume)
+{
+	struct slice job = slice_of(volume->job), name = slice_of(volume->name);
+	struct backup_volume shortened = {
+		.job = name_short(job).data, .name = name_short(name).data, .task = volume->task};
+	return backup_format(backup, "%.*s%.*s%s", SLICE_ARGS(name_prefix(job)), SLICE_ARGS(name_prefix(name)),
+	                     backup_restored_key(backup, &shortened));
 }
 
 int backup_check_existing(struct backup *backup, const struct backup_volume *volume, struct slice found,
@@ -243,6 +276,8 @@ int backup_check_existing(struct backup *backup, const struct backup_volume *vol
 	int code = backup_status(backup, "cluster", &cluster);
 	if (code == EXIT_SUCCESS)
 		code = backup_get(backup, key, &restored);
+	if (code == EXIT_SUCCESS && strstr(restored, cluster) != restored)
+		code = backup_get(backup, adopted_key(backup, volume), &restored);
 	*ret_complaint = NULL;
 	const char *doubt = backup_member(backup, found, "doubt");
 	if (code == EXIT_SUCCESS && (strstr(restored, cluster) != restored || doubt[0] != '\0'))

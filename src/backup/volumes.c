@@ -46,7 +46,7 @@ static void record(struct saving *saving, const struct backup_volume *volume, co
 	if (plan->any_replica)
 		json_write_bool(json, "any_replica", true);
 	if (saving->keys[0] != '\0')
-		json_write_raw(json, "keys", slice_of(saving->keys));
+		json_write_raw(json, backup_keys_member(volume->job), slice_of(saving->keys));
 	saving->snapshot = snapshot;
 	json_end_object(json);
 }

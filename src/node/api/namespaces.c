@@ -441,12 +441,19 @@ static bool is_in_namespace(const Clusterd__Wire__Request *message)
 	return message->caller == NULL || message->caller->role != TOKEN_ROLE_SUBMIT || is_of_pipeline(message);
 }
 
+static bool is_key_of_job(const char *key)
+{
+	return strncmp(name_short(slice_of(key)).data, JOB_KEYS_PREFIX, strlen(JOB_KEYS_PREFIX)) == 0;
+}
+
 /* A tool for the whole cluster, such as a restore, chooses no namespace and sends stored names. Only these requests store a
  * name that need not exist, so they write to the namespace of that name. */
 static struct slice prefix_of_new_name(const Clusterd__Wire__Request *message)
 {
 	const char *name = "";
-	if (message->body_case == BODY(PUT_SECRET))
+	if (message->body_case == BODY(PUT) && message->namespace_name[0] == '\0' && is_key_of_job(message->put->key))
+		name = message->put->key;
+	else if (message->body_case == BODY(PUT_SECRET))
 		name = message->put_secret->name;
 	else if (message->body_case == BODY(CREATE_VOLUME))
 		name = message->create_volume->name;

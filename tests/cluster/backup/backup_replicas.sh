@@ -6,6 +6,10 @@ CLUSTERD=$1 CLUSTERCTL=$2
 . "$(dirname "$0")/backup_lib.sh"
 installed restic || exit 77
 
+# While the file old exists, the manifest has what release 0.11 has written for the keys of a job outside `default`.
+wrap_restic <<END
+[ ! -e $work/old ] || [ ! -e cluster/volumes.json ] || sed -i 's/"namespace_keys":[^}]*/"keys":[]/' cluster/volumes.json
+END
 start a --http 127.0.0.1:0
 for name in b c; do start $name --role agent --join "$(address_of a)" --http 127.0.0.1:0; done
 until_true "the nodes are known" capacity_is_known a 3
@@ -94,4 +98,52 @@ restore=(of d backup restore --repository "$work/repository" --password-file pas
 fails "a restored cluster does not choose an older backup" "the newest is $newest" "${restore[@]}"
 succeeds "but takes the one that is named" "restored volume" "${restore[@]}" "$newest"
 same "with the later data" "$(cat d-volumes/db/d.0/data)" third0
+
+# --- Outside the namespace `default`
+start e
+of e status --wait >/dev/null
+team() { of e --namespace team "$@"; }
+must() { "$@" >said 2>&1 || fail "$*: $(tail -n 20 said)"; }
+keys() { value_of e "SELECT key || '=' || CAST(value AS TEXT) AS k FROM kv WHERE key GLOB '*clusterd/jobs/*'" | sort | xargs; }
+job_file db 'job db { exec = ["touch", "d/rows"] keys = true volumes = {d: "d"} backup = {d: live} }'
+job_file plain 'job plain { exec = ["touch", "d/rows"] volumes = {d: "d"} backup = {d: live} }'
+for job in db plain; do must team job run jobs/$job.flow --wait; done
+must team kv put clusterd/jobs/db/state saved
+must of e kv put clusterd/jobs/db/state other
+must of e secret put pw <password.txt
+direct=(--repository "$work/second" --password-file password.txt)
+must of e backup configure "${direct[@]:0:2}" --password-secret pw --no-prune --schedule @yearly
+first=$(of e kv get cluster_backup/current)
+saved="clusterd/jobs/db/state=other team~clusterd/jobs/db/state=saved"
+
+for key in state later; do must team kv put clusterd/jobs/db/$key x; done
+must team backup restore --volume db/d --replace
+same "the keys are restored in their namespace" "$(keys)" "$saved"
+
+touch old
+has_later_id() { [[ $(date -u +%Y%m%dT%H%M%SZ) > $first ]]; }
+until_true "the next backup has a later id" has_later_id
+must of e backup run
+succeeds "an older backup lacks the keys" "kept the keys of team~db" team backup restore --volume db/d --replace
+same "and deletes none" "$(keys)" "$saved"
+
+must of e namespace delete team --yes
+must of e kv put team~clash x
+for job in db plain; do
+	fails "a restore of $job is refused" "cannot create the namespace" team backup restore "$first" --volume $job/d
+done
+same "which leaves no directory and no key" "$(find e-volumes -name '*d.0*') $(keys)" " clusterd/jobs/db/state=other"
+must of e kv delete team~clash
+must team backup restore "$first" --volume db/d "${direct[@]}"
+same "the keys return with a deleted namespace" "$(team kv get clusterd/jobs/db/state)" saved
+
+must of e snapshot save second.db
+kill_member e
+must of f snapshot restore second.db --paused
+cp -a e-volumes f-volumes
+start f --name e
+until_true "the node is listed" is f 1 "SELECT count(*) AS n FROM node WHERE state = 'alive'"
+fails "a restored cluster doubts a directory" "already had a directory" of f backup restore --volumes "${direct[@]}"
+must of f --namespace team volume adopt db d
+succeeds "until it is adopted in its namespace" "kept volume team~db/d" of f backup restore --volumes "${direct[@]}"
 finish
