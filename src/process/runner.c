@@ -11,7 +11,7 @@
 #include "process/launch.h"
 #include "process/rights.h"
 #include "process/strays.h"
-#include "sandbox/isolation.h"
+#include "sandbox/process_table.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -378,7 +378,8 @@ static bool open_streams(struct runner_command *command)
 /* The pipes must end with the command and its processes, so the runner keeps only those that the wait for writers needs. */
 static void begin_watching(struct runner_command *command, const struct launch *launch, pid_t pid)
 {
-	const bool has_init = launch->isolation != nullptr && launch->isolation->sandbox; /* Init then waits instead. */
+	/* An init waits in the place of the runner. */
+	const bool has_init = launch->isolation != nullptr && isolation_has_init(launch->isolation);
 	command_processes_init(&command->processes, pid, pid, pid);
 	if (command->settings.is_batch && !has_init)
 		command_processes_await(&command->processes, AWAITS_READERS);

@@ -12,6 +12,7 @@
 #include <grp.h>
 #include <linux/capability.h>
 #include <pwd.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -178,14 +179,23 @@ struct words account_start_capabilities(struct isolated *isolated)
 	return words;
 }
 
-void account_execute(struct isolated *isolated)
+void account_enter(struct isolated *isolated)
 {
 	const struct account *account = &isolated->account;
-	struct start_report report = {0};
-	hiding_enter(isolated);
-	if ((isolated->request.hiding == HIDING_ALL ? account_confine(account) : account_become(account)) != 0)
+	const bool is_confined = isolated->request.hiding == HIDING_ALL;
+	/* The mounts belong to the outer user namespace, so not even root in the new one can remove them. */
+	if (is_confined && geteuid() == 0 && (unshare(CLONE_NEWUSER) != 0 || !isolated_await_ids(isolated)))
+		isolated_fail(isolated, errno, "cannot create a user namespace");
+	if ((is_confined ? account_confine(account) : account_become(account)) != 0)
 		isolated_fail(isolated, errno, "cannot switch to user \"%s\"",
 		              account->name != NULL ? account->name : "of the node");
+}
+
+void account_execute(struct isolated *isolated)
+{
+	struct start_report report = {0};
+	hiding_enter(isolated);
+	account_enter(isolated);
 	if (isolated->request.is_trial)
 		_exit(0);
 	prctl(PR_SET_PDEATHSIG, SIGKILL); /* the switch has cleared it */

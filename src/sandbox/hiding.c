@@ -2,7 +2,7 @@
  *
  * In a new mount namespace, each hidden path is covered, and the command's own directories are mounted again at their
  * paths. The kernel lets a process inspect another only within its user namespace, so a new one closes `environ`, `mem`,
- * `fd` and `root` in /proc for the daemon and all other work, even under one uid. account_execute then drops the
+ * `fd` and `root` in /proc for the daemon and all other work, even under one uid. account_enter then drops the
  * capabilities with which the command could remove a cover. */
 #include "sandbox/internal.h"
 
@@ -161,9 +161,6 @@ void hiding_enter(struct isolated *isolated)
 	mode_t mask = umask(0);
 	arrange_mounts(isolated, &ssh);
 	umask(mask);
-	/* The mounts belong to the outer user namespace, so not even root in the new one can remove them. */
-	if (is_root && hiding == HIDING_ALL && (unshare(CLONE_NEWUSER) != 0 || !isolated_await_ids(isolated)))
-		isolated_fail(isolated, errno, "cannot create a user namespace");
 }
 
 /* In a container, the caller itself has only some ranges of ids. */

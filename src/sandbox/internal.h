@@ -6,6 +6,7 @@
 
 #include "sandbox/layers.h"
 #include "sandbox/plan.h"
+#include "sandbox/process_table.h"
 
 #include <limits.h>
 
@@ -72,7 +73,9 @@ void account_borrow(const struct isolated *isolated);
 void account_return(const struct isolated *isolated);
 /* The names of the capabilities that a sandbox starts with: the account's, and those that init needs to switch to it. */
 struct words account_start_capabilities(struct isolated *isolated);
-/* Runs the command as the account, without a sandbox. */
+/* Follows hiding_enter. The process becomes the account, with the privileges that `request.hiding` leaves it. */
+void account_enter(struct isolated *isolated);
+/* Runs the command as the account, without an init. */
 _Noreturn void account_execute(struct isolated *isolated);
 
 /* ---- temporary.c ---- */
@@ -80,11 +83,18 @@ _Noreturn void account_execute(struct isolated *isolated);
 /* Mounts the request's `own_tmp` and `own_shm`. The process must be in its new mount namespace. */
 void temporary_mount(struct isolated *isolated);
 
+/* ---- process_table.c ---- */
+
+/* Process 1 of a new PID namespace calls this to get its /proc. Returns false with errno set. */
+bool process_table_mount(pid_t monitor);
+/* Finds the answer of process_table_failure. */
+void process_table_try();
+
 /* ---- hiding.c ---- */
 
 /* The parent calls this, to allocate all that hiding_enter needs. */
 void hiding_prepare(struct isolated *isolated);
-/* Enters the namespaces that `request.hiding` or the account needs. The process keeps its privileges. */
+/* Enters the mount namespace that `request.hiding` or the account needs. The process keeps its privileges. */
 void hiding_enter(struct isolated *isolated);
 /* Maps all ids in the user namespace of that process to themselves. Returns 0 or an errno value. */
 int hiding_map_ids(pid_t pid);
@@ -200,7 +210,9 @@ void templates_mount_memory(const struct isolated *isolated);
 
 /* The variable by which process/strays.c finds a task's processes, or NULL. A back end gets no other of the command's. */
 char *sandbox_mark(const struct isolated *isolated);
-/* Runs the command in a sandbox, passes signals on to it, and ends in the same way as the command. */
+/* Follows the oldest children for `depth` generations. Returns 0 if there are none. */
+pid_t sandbox_descendant(pid_t pid, int depth);
+/* Runs the command below an init, passes signals on to it, and ends in the same way as the command. */
 _Noreturn void sandbox_run(struct isolated *isolated);
 
 #endif

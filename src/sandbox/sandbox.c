@@ -3,6 +3,7 @@
  * It starts an init process (sandbox_init/) in a new sandbox by running bwrap or an OCI runtime (runtime.h), or in an
  * existing one by joining its namespaces. bwrap does not pass signals on, and reports death by a signal as an exit
  * code. The monitor and init therefore exchange both over a socket, and the monitor ends exactly as the command did.
+ * For a command that has only a process table of its own (process_table.c), the monitor's child becomes init itself.
  *
  * The command's environment is only applied by init. Variables such as LD_PRELOAD must not affect bwrap. */
 #include "sandbox/runtime.h"
@@ -30,7 +31,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define INIT_DEPTH 2 /* process 1 of a sandbox is this many generations below the monitor */
 #define STRAY_MARK "CLUSTERD_DIRECTORY="
 #define REFRESH_MS 1000          /* how often the host's files are compared with their copies */
 #define NETWORK_REFRESH_MS 10000 /* in a cluster network, where only the search list can change */
@@ -50,11 +50,11 @@ struct monitor {
 	int errors[2]; /* a pipe for the messages of bwrap or the runtime */
 	int signals;
 	int forwarder; /* -1: the sandbox has the network of the host */
+	pid_t pid;
 	pid_t child;
 };
 
-/* Follows the oldest children. Returns 0 if there are none. */
-static pid_t find_descendant(pid_t pid, int depth)
+pid_t sandbox_descendant(pid_t pid, int depth)
 {
 	for (; pid > 0 && depth > 0; depth--) {
 		char path[64];
@@ -68,11 +68,12 @@ static pid_t find_descendant(pid_t pid, int depth)
 	return pid;
 }
 
-bool isolation_runs_process_one(pid_t started)
+/* Returns false for a process that has gone. */
+static bool is_other_than_init(pid_t pid)
 {
 	char path[64];
 	char name[32] = "";
-	snprintf(path, sizeof path, "/proc/%d/comm", (int)find_descendant(started, INIT_DEPTH));
+	snprintf(path, sizeof path, "/proc/%d/comm", (int)pid);
 	int file = open(path, O_RDONLY | O_CLOEXEC);
 	bool found = file >= 0 && read(file, name, sizeof name - 1) > 0;
 	if (file >= 0)
@@ -80,14 +81,27 @@ bool isolation_runs_process_one(pid_t started)
 	return found && strcmp(name, INIT_NAME "\n") != 0;
 }
 
+/* In a sandbox, bwrap or the keeper stands between the monitor and process 1. */
+static pid_t find_process_one(pid_t monitor)
+{
+	pid_t child = sandbox_descendant(monitor, 1);
+	return child > 0 && is_other_than_init(child) ? sandbox_descendant(child, 1) : child;
+}
+
+bool isolation_runs_process_one(pid_t started)
+{
+	return is_other_than_init(find_process_one(started));
+}
+
 pid_t isolation_sandbox_command(pid_t started)
 {
-	return find_descendant(started, isolation_runs_process_one(started) ? INIT_DEPTH : INIT_DEPTH + 1);
+	pid_t first = find_process_one(started);
+	return is_other_than_init(first) ? first : sandbox_descendant(first, 1);
 }
 
 bool isolation_enters_sandbox(const struct isolation_request *request)
 {
-	return request != NULL && request->sandbox && request->beside != 0;
+	return request != NULL && isolation_has_init(request) && request->beside != 0;
 }
 
 /* ---- Starting ---- */
@@ -105,7 +119,8 @@ static int write_order(const struct isolated *isolated)
 	const struct account *account = &isolated->account;
 	struct buffer text = BUFFER_EMPTY;
 	struct init_order order = {.uid = account->uid, .gid = account->gid};
-	order.switches = account->switches && isolated->request.beside == 0;
+	order.switches = account->switches && isolated->request.sandbox && isolated->request.beside == 0;
+	order.stays_root = isolated->request.hiding == HIDING_PATHS;
 	order.capabilities = account->capabilities;
 	order.confinement = isolated->request.confinement;
 	order.filters = isolated->request.image.size != 0;
@@ -214,28 +229,35 @@ static void confine_monitor(struct isolated *isolated)
 		isolated_fail(isolated, errno, "cannot drop privileges");
 }
 
+static int namespaces_of_task(const struct isolated *isolated)
+{
+	const struct isolation_request *request = &isolated->request;
+	if (!request->sandbox)
+		return CLONE_NEWNS | CLONE_NEWPID | (request->hiding == HIDING_ALL ? CLONE_NEWUSER : 0);
+	return CLONE_NEWNS | CLONE_NEWPID | CLONE_NEWIPC | (request->network ? CLONE_NEWNET : 0) |
+	       (isolated->account.switches ? CLONE_NEWUTS | CLONE_NEWCGROUP : CLONE_NEWUSER);
+}
+
 static void join_sandbox(struct isolated *isolated)
 {
 	struct stat outside;
 	struct stat inside;
-	int namespaces = CLONE_NEWNS | CLONE_NEWPID | CLONE_NEWIPC |
-	                 (isolated->account.switches ? CLONE_NEWUTS | CLONE_NEWCGROUP : CLONE_NEWUSER);
-	namespaces |= isolated->request.network ? CLONE_NEWNET : 0;
-	pid_t init = find_descendant(isolated->request.beside, INIT_DEPTH);
+	pid_t init = find_process_one(isolated->request.beside);
 	int handle = init > 0 ? (int)syscall(SYS_pidfd_open, init, 0) : -1;
 	if (handle < 0 || stat(".", &outside) != 0)
 		isolated_fail(isolated, 0, "the task has just exited");
 	uint32_t bounding = isolated->account.capabilities != 0 ? capabilities_of(init) : 0;
 	if (bounding != 0 || !isolated->request.other_user) /* a task that is not root has none to go by */
 		isolated->account.capabilities = bounding;
-	if (setns(handle, namespaces) != 0)
+	if (setns(handle, namespaces_of_task(isolated)) != 0)
 		isolated_fail(isolated, errno, "cannot enter the task's sandbox");
 	close(handle);
 	/* The process id may have been reused by a process outside this sandbox. */
-	if (access(SANDBOX_MARK, F_OK) != 0 || stat(isolated->directory, &inside) != 0 ||
+	if ((isolated->request.sandbox && access(SANDBOX_MARK, F_OK) != 0) || stat(isolated->directory, &inside) != 0 ||
 	    inside.st_dev != outside.st_dev || inside.st_ino != outside.st_ino)
 		isolated_fail(isolated, 0, "the task has just exited");
-	confine_monitor(isolated);
+	if (isolated->request.hiding != HIDING_PATHS)
+		confine_monitor(isolated);
 }
 
 char *sandbox_mark(const struct isolated *isolated)
@@ -244,12 +266,28 @@ char *sandbox_mark(const struct isolated *isolated)
 	return first != NULL && strncmp(first, STRAY_MARK, strlen(STRAY_MARK)) == 0 ? first : NULL;
 }
 
+static bool creates_process_table(const struct isolated *isolated)
+{
+	return !isolated->request.sandbox && isolated->request.beside == 0;
+}
+
+/* The monitor's child does this in the place of bwrap. */
+static void prepare_process_one(const struct monitor *monitor)
+{
+	if (!process_table_mount(monitor->pid))
+		isolated_fail(monitor->isolated, errno, "cannot mount /proc");
+	account_enter(monitor->isolated);
+	hiding_warn_of_arguments(monitor->isolated);
+}
+
 static _Noreturn void execute(const struct monitor *monitor, int init)
 {
 	char *env[] = {sandbox_mark(monitor->isolated), NULL};
 	sigset_t none;
 	sigemptyset(&none);
 	setsid();
+	if (creates_process_table(monitor->isolated))
+		prepare_process_one(monitor);
 	ambient_capabilities_drop();
 	/* In a task's sandbox, init cleans up when its channel closes, even if it was suspended. */
 	prctl(PR_SET_PDEATHSIG, monitor->isolated->request.beside != 0 ? SIGCONT : SIGKILL);
@@ -279,10 +317,12 @@ static void start(struct monitor *monitor)
 	host_make_plan(isolated);
 	if (isolated->request.beside != 0)
 		join_sandbox(isolated);
+	else if (creates_process_table(isolated))
+		hiding_enter(isolated);
 	else if (isolated->runtime != NULL)
 		monitor->bundle = bundle_create(isolated);
 	int init = open_init(isolated);
-	if (isolated->request.beside != 0)
+	if (isolated->request.beside != 0 || !isolated->request.sandbox)
 		words_add(&monitor->words, text_format(&isolated->arena, "/proc/self/fd/%d", init), NULL);
 	else if (isolated->runtime == NULL)
 		bwrap_describe(isolated, init, &monitor->words);
@@ -296,8 +336,9 @@ static void start(struct monitor *monitor)
 		snprintf(number, sizeof number, "%d", monitor->theirs[i]);
 		words_add(&monitor->words, number, NULL);
 	}
-	if (monitor->bundle != NULL && unshare(CLONE_NEWPID) != 0)
+	if ((monitor->bundle != NULL || creates_process_table(isolated)) && unshare(CLONE_NEWPID) != 0)
 		isolated_fail(isolated, errno, "cannot create a PID namespace");
+	monitor->pid = getpid();
 	monitor->child = fork();
 	if (monitor->child < 0)
 		isolated_fail(isolated, errno, "cannot create a process");
@@ -360,6 +401,8 @@ static void await_start(const struct monitor *monitor)
 		report_setup_failure(monitor);
 	if (report.failure != 0) {
 		waitpid(monitor->child, NULL, 0);
+		if (creates_process_table(monitor->isolated) && account_become(&monitor->isolated->account) == 0)
+			hiding_explain(monitor->isolated, &report);
 		_exit(write(monitor->isolated->report, &report, sizeof report) > 0 ? 127 : 126);
 	}
 	close(monitor->isolated->report);

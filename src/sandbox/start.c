@@ -121,7 +121,7 @@ static _Noreturn void isolate(const struct launch *launch, struct isolated *isol
 		account_give_directory(isolated);
 		volumes_give(isolated);
 	}
-	if (request->sandbox)
+	if (isolation_has_init(request))
 		sandbox_run(isolated);
 	account_execute(isolated);
 }
@@ -147,8 +147,8 @@ static int time_out(pid_t pid, const struct isolation_person *person)
  * other exceptions allocate memory, stay as a monitor, or need the runner to map their ids. */
 static bool is_ordinary(const struct isolation_request *request)
 {
-	return request->user.size == 0 && !request->sandbox && request->image.size == 0 && !request->person.is_set &&
-	       !request->is_trial && request->volume_sources.count == 0 &&
+	return request->user.size == 0 && !isolation_has_init(request) && request->image.size == 0 &&
+	       !request->person.is_set && !request->is_trial && request->volume_sources.count == 0 &&
 	       (request->hiding != HIDING_ALL || geteuid() != 0);
 }
 
@@ -240,7 +240,7 @@ static pid_t fork_once(const struct launch *launch, struct isolated *isolated, b
 	close(report[1]);
 	*ret_failure = pid < 0 ? failure : await_report(pid, report[0], &launch->isolation->person);
 	if (*ret_failure == WANTS_IDS) {
-		failure = hiding_map_ids(pid);
+		failure = hiding_map_ids(isolation_has_init(launch->isolation) ? sandbox_descendant(pid, 1) : pid);
 		send(report[0], &failure, sizeof failure, MSG_NOSIGNAL);
 		*ret_failure = await_report(pid, report[0], &launch->isolation->person);
 	}
@@ -289,6 +289,8 @@ const char *isolation_hiding_obstacle(void)
 	pid_t pid = isolation_start(&launch, &failure);
 	while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
 		continue;
+	if (failure == 0 && status == 0)
+		process_table_try();
 	if (failure == 0)
 		return status == 0 ? NULL : "a process that creates namespaces is killed";
 	if (namespaces_restriction() != NULL)

@@ -6,6 +6,7 @@
 #include "daemon/zones.h"
 #include "process/program.h"
 #include "records/root_daemon.h"
+#include "sandbox/process_table.h"
 
 #include <fcntl.h>
 #include <pthread.h>
@@ -310,6 +311,7 @@ static void judge_isolation(struct verdict *verdict)
 	if (examination->trusts_all)
 		lacks(verdict, "the node has the option trust-all", NULL);
 	lacks(verdict, examination->hiding_obstacle, NULL);
+	lacks(verdict, process_table_failure(), NULL);
 	if (examination->hiding_obstacle != NULL)
 		lacks(verdict,
 		      "to run what `write` has registered, allow user and mount namespaces or set trust-all, and "

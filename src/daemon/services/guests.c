@@ -11,6 +11,7 @@
 #include "net/stream.h"
 #include "records/namespace.h"
 #include "records/personal_job.h"
+#include "sandbox/process_table.h"
 #include "wire/pool_users.h"
 
 #include <errno.h>
@@ -327,7 +328,7 @@ static int start(struct guest *guest, const Clusterd__Wire__BeginExec *body, con
 		code = allocations_adjust_isolation(guests->allocations, slice_of(command->user),
 		                                    slice_of(command->directory), &isolation, error);
 	if (code == 0 && (env = allocations_environment(guests->allocations, body->allocation, &arena)) == NULL)
-		code = read_environment(isolation.sandbox ? isolation_sandbox_command(pid) : pid, &arena, &env, error);
+		code = read_environment(isolation_has_init(&isolation) ? isolation_sandbox_command(pid) : pid, &arena, &env, error);
 	if (code == 0) {
 		snprintf(work, sizeof work, "%s/work", directory);
 		guest->in_image = isolation.image.size != 0;

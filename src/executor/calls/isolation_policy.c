@@ -2,6 +2,7 @@
 #include "executor/calls/isolation_policy.h"
 
 #include "process/unix_user.h"
+#include "sandbox/process_table.h"
 #include "sandbox/words.h"
 
 #include <stdlib.h>
@@ -18,6 +19,12 @@ static bool is_sandboxed(const struct isolation_policy *policy, const struct iso
 static bool is_of_writer(const struct isolation_policy *policy, const struct isolation_settings *settings)
 {
 	return policy->distrusts && settings->registrar == REGISTRAR_WRITER;
+}
+
+/* Such work gets the /tmp of its namespace and a process table of its own, unless it is trusted or has a sandbox. */
+static bool is_separated(const struct isolation_policy *policy, const struct isolation_settings *settings)
+{
+	return settings->namespace.size != 0 && !settings->is_of_person && policy->tmp_parent.size != 0;
 }
 
 /* What the work is kept from if it has no sandbox. */
@@ -147,6 +154,8 @@ static int check_writer(const struct isolation_policy *policy, const struct isol
 		                 "this node cannot isolate work (%s), so it runs only what `admin` has registered; "
 		                 "allow namespaces, or set its option trust-all",
 		                 policy->obstacle);
+	if (process_table_failure() != nullptr && is_separated(policy, settings) && !is_sandboxed(policy, settings))
+		return error_set(error, ERR_DENIED, "%s", process_table_failure());
 	if (settings->image.name.size == 0 && settings->user.size != 0 && !settings->is_of_person &&
 	    !isolation_allows_writer(policy, settings->user))
 		return error_set(error, ERR_DENIED,
@@ -185,7 +194,7 @@ static struct isolation_paths hidden_from(const struct isolation_policy *policy,
 void isolation_choose_temporary(const struct isolation_policy *policy, const struct isolation_settings *settings,
                                 struct arena *arena, struct isolation_request *request)
 {
-	if (settings->namespace.size == 0 || settings->is_of_person || policy->tmp_parent.size == 0)
+	if (!is_separated(policy, settings))
 		return;
 	request->own_tmp = slice_of(
 		text_format(arena, "%s/%.*s", policy->tmp_parent.data, SLICE_ARGS(settings->namespace)));
@@ -224,10 +233,10 @@ int isolation_choose(const struct isolation_policy *policy, const struct isolati
 		bool has_work_user = hiding == HIDING_ALL && settings->user.size == 0 && geteuid() == 0;
 		*ret_request = (struct isolation_request){.user = has_work_user ? default_user(policy) : settings->user,
 		                                          .hiding = hiding};
-		if (hiding != HIDING_NONE) {
+		if (hiding != HIDING_NONE)
 			ret_request->hidden = policy->hidden;
+		if (hiding != HIDING_NONE && process_table_failure() == nullptr)
 			isolation_choose_temporary(policy, settings, arena, ret_request);
-		}
 		return 0;
 	}
 	*ret_request = (struct isolation_request){

@@ -376,7 +376,7 @@ static struct isolation_request request_beside(const struct task *task, struct a
 		if (limit->resource < ISOLATION_ULIMITS) /* it may come from a damaged file */
 			request.ulimits[limit->resource] = (struct isolation_ulimit){true, limit->soft, limit->hard};
 	}
-	/* The command gets namespaces of its own, because the task may have changed those that it started with. */
+	/* Without an init to join, the command gets namespaces of its own, because the task may have left its first ones. */
 	request.hiding = (enum isolation_hiding)task->record.hiding;
 	if (request.hiding == HIDING_NONE)
 		return request;

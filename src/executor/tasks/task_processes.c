@@ -17,7 +17,7 @@ int task_process(struct allocations *allocations, uint64_t id)
 	const struct task *task = task_find(allocations, id);
 	if (task == NULL || task->supervised == NULL || task->pid <= 0)
 		return 0;
-	return task->record.sandbox ? isolation_sandbox_command(task->pid) : task->pid;
+	return task->record.sandbox || task->record.has_own_tmp ? isolation_sandbox_command(task->pid) : task->pid;
 }
 
 int task_signal(struct allocations *allocations, uint64_t id, int number, msec grace, struct error *error)

@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "process/supervisor.h"
+#include "sandbox/process_table.h"
 
 #include <errno.h>
 
@@ -11,6 +12,8 @@ static uint64_t uncounted_processes(const struct task *task)
 {
 	bool forwarded = task_has_network(task->order) && !task_in_cluster_network(task->order);
 	uint64_t network = forwarded ? ISOLATION_NETWORK_PROCESSES : 0;
+	if (task->record.has_own_tmp && task->record.processes != 0)
+		return PROCESS_TABLE_HELPERS;
 	return task->record.sandbox && task->record.processes != 0 ? ISOLATION_SANDBOX_PROCESSES + network : 0;
 }
 

@@ -261,7 +261,7 @@ static bool handles_signal(pid_t pid, int number)
 /* Only the command gets it, not its children. Returns false if it is too early. */
 static bool send_signal(const struct task *task, int number)
 {
-	pid_t pid = task->record.sandbox ? isolation_sandbox_command(task->pid) : task->pid;
+	pid_t pid = task->record.sandbox || task->record.has_own_tmp ? isolation_sandbox_command(task->pid) : task->pid;
 	if (pid <= 0 ||
 	    (!handles_signal(pid, number) && loop_wall(task->allocations->loop) - task->started_ms < HANDLER_WAIT_MS))
 		return false;

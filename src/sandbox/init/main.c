@@ -316,7 +316,7 @@ int main(int argc, char **argv)
 	read_order(&init, descriptors[INIT_ORDER]);
 	if (init.order->applies_profile)
 		apply_profile();
-	if (account_confine(&init.account) != 0)
+	if (!init.order->stays_root && account_confine(&init.account) != 0)
 		fail("drop privileges");
 	if (init.order->filters && filter_install(init.account.capabilities, &init.order->confinement) != 0)
 		fail("filter system calls");

@@ -27,6 +27,7 @@ struct account {
 struct init_order {
 	struct isolation_ulimit ulimits[ISOLATION_ULIMITS]; /* none needs a higher hard limit than init has */
 	uint32_t switches;
+	uint32_t stays_root; /* The command keeps all privileges that init has. */
 	uint32_t uid;
 	uint32_t gid;
 	uint32_t capabilities;

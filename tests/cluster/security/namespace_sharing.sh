@@ -1,6 +1,6 @@
 #!/bin/bash
-# Namespaces share a node, but not its temporary files, its DNS answers or the hosts of routes. A quota limits a namespace,
-# and its priorities stop no work of another.
+# Namespaces share a node, but not its temporary files, its processes, its DNS answers or the hosts of routes. A quota limits
+# a namespace, and its priorities stop no work of another.
 #   namespace_sharing.sh CLUSTERD CLUSTERCTL [root]
 # shellcheck disable=SC2016,SC2034,SC2154 # commands for the tasks; variables of the sourced file
 CLUSTERCTL=$2 mode=${3:-unprivileged}
@@ -51,7 +51,7 @@ read_marks="echo \$(cat /tmp/$mark /var/tmp/$mark /dev/shm/$mark 2>/dev/null)."
 for name in default staging; do
 	run $name 'job db { type = service  cpu = 0.5  ports = ["sql"]  volumes = {data: "data"}  env = {CLUSTERD_DNS: "node"}
 		stop_grace = 0s  update = {min_healthy: 0s, drain: 0s}
-		script = "echo '$name' | tee /tmp/'"$mark"' /var/tmp/'"$mark"' /dev/shm/'"$mark"' $(realpath data)/rows $PWD/own; exec sleep 600" }' >out || fail "db is refused: $(cat out)"
+		script = "echo '$name' | tee /tmp/'"$mark"' /var/tmp/'"$mark"' /dev/shm/'"$mark"' $(realpath data)/rows $PWD/own; echo $$ >pid; exec sleep 600" }' >out || fail "db is refused: $(cat out)"
 	has_written() { of "$name" job logs db | grep -qx "$name"; }
 	until_true "the database of $name runs" has_written
 done
@@ -66,6 +66,28 @@ same "the node's files stay hidden" "$(step other '' "cat $data/token $data/name
 printf 'process P() -> () { exec = ["/tmp/%s"] retries = 0 } workflow Lost() -> () { P() }' "$mark" >lost.flow
 has "a program in the node's /tmp explains itself" "$(of other run lost.flow)" "its namespace has its own /tmp"
 
+# ---- Processes ----
+until_true "the databases have written their ids" eval '[ -n "$(beside default "cat pid")" ] && [ -n "$(beside staging "cat pid")" ]'
+of_default=$(beside default 'cat pid') of_staging=$(beside staging 'cat pid')
+# reach PID: prints shell code that says whether it sees that process, and whether it may signal it.
+reach() { echo "echo \$(test -e /proc/$1/cmdline && echo sees; kill -0 $1 2>/dev/null && echo signals)."; }
+same "a step reaches no process of default" "$(step staging '' "$(reach "$of_default")")" .
+same "nor does one with resources" "$(step staging 'cpu = 0.1' "$(reach "$of_default")")" .
+same "nor a command beside a task" "$(beside staging "$(reach "$of_default")")" .
+same "nor one of another namespace" "$(step other '' "$(reach "$of_staging")")" .
+same "trusted work does" "$(step staging 'trusted = true' "$(reach "$of_default")")" "sees signals."
+same "and so does default" "$(step default '' "$(reach "$of_default")")" "sees signals."
+same "a command beside a task reaches that task" "$(beside staging "$(reach "$of_staging"); cat /proc/$of_staging/comm" | xargs)" "sees signals. sleep"
+[ "$(step staging '' 'echo $$')" != "$(step staging '' 'echo $$')" ] || fail 'two steps share /tmp and have the same $$'
+has "a step keeps its exit code" "$(step staging '' 'exit 7')" "code 7"
+has "and the signal that has ended it" "$(step staging '' 'kill -USR1 $$')" "killed by SIGUSR1"
+run staging 'job calm { type = service  cpu = 0.1  processes = 2  stop_signal = "SIGUSR1"  stop_grace = 1m  update = {min_healthy: 0s, drain: 0s}
+	health = {exec: ["sh", "-c", "kill -USR2 $(cat pid)"], interval: 1s}
+	script = "trap \"echo checked\" USR2; trap \"echo stopped; exit\" USR1; echo $$ >pid; while :; do sleep 0.1 || :; done" }' >out || fail "calm is refused: $(cat out)"
+until_true "a check signals its task" eval 'of staging job logs calm | grep -qx checked'
+of staging job stop calm >/dev/null
+until_true "a task gets its stop signal" eval 'of staging job logs calm | grep -qx stopped'
+
 # ---- DNS ----
 port_of() { beside "$1" 'dig +short @${CLUSTERD_DNS%:*} -p ${CLUSTERD_DNS##*:} _sql._tcp.'"$2"'.service.clusterd SRV' | cut -d ' ' -f 3; }
 until_true "both databases have endpoints" is '' "SELECT count(*) FROM endpoint" 2
@@ -76,7 +98,18 @@ stop_node
 start_node
 until_true "the tasks are adopted" eval '[ "$(port_of staging db)" = "$own" ]'
 same "and keep their temporary files" "$(beside staging "$read_marks")" "staging staging staging."
-[ "$mode" != root ] || { finish && exit; } # The rest does not depend on the daemon's user.
+same "and their processes" "$(beside staging "$(reach "$of_staging"); $(reach "$of_default")" | xargs)" "sees signals. ."
+if [ "$mode" = root ]; then
+	stop_node
+	options=()
+	start_node
+	same "work that stays root is separated too" "$(step staging '' "$(reach "$of_default")")" .
+	run other 'job db { type = service  cpu = 0.1  stop_grace = 0s  script = "echo $$ >pid; echo up; exec sleep 600" }' >out
+	until_true "such a task runs" eval 'of other job logs db | grep -qx up'
+	same "and a command joins it, with root's capabilities" "$(beside other 'kill -0 $(cat pid) && chown 1 pid && echo yes')" yes
+	finish
+	exit # The rest does not depend on the daemon's user.
+fi
 
 # ---- Quotas and priorities ----
 tests() { run staging "job tests { count = 4  priority = 100  stop_grace = 0s  exec = [\"sleep\", \"600\"]  $1 }"; }
@@ -171,4 +204,15 @@ for job in default:db default:gate staging:db staging:gate staging:site other:si
 until_true "all jobs end" is '' "SELECT count(*) FROM job WHERE finished_ms IS NULL" 0
 stop_node
 same "a node that stops without tasks leaves nothing in /dev/shm" "$(ls -d "${shared%/staging/*}" 2>/dev/null)" ""
+
+# ---- A node whose /proc is partly covered, as in a container ----
+as_daemon+=(unshare -cm --keep-caps sh -c 'mount --bind /dev/null /proc/version && exec setpriv --inh-caps -all "$@"' -)
+start_node
+same "it runs the work of admin" "$(step staging '' 'echo runs')" runs
+has "doctor says what it lacks" "$(of default doctor)" "cannot separate the processes of namespaces"
+as_writer() { "$CLUSTERCTL" --address "$(head -n 1 "$data/endpoint")" --token-file writer.token --namespace "$1" run writer.flow 2>&1; }
+ctl token create writer --role write >writer.token
+echo 'process W() -> Text { exec = ["echo", "written"] stdout = text retries = 0 } workflow Writes() -> Text { W() }' >writer.flow
+has "it refuses other work outside default" "$(as_writer staging)" "cannot separate the processes of namespaces"
+has "but not in default" "$(as_writer default)" '"written'
 finish
