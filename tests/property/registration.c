@@ -70,10 +70,10 @@ static bool check_programs(const struct registration *registration, struct buffe
 	bool fine = true;
 	for (uint32_t i = 0; i < registration->count && fine; i++) {
 		const struct definition *definition = registration->entries[i].definition;
-		if ((definition->program == NULL) != (definition->kind == DEFINITION_PROCESS)) {
+		if (definition->program == NULL) {
 			buffer_format(failure, "%.*s has no program\n", SLICE_ARGS(definition->name));
 			fine = false;
-		} else if (definition->program != NULL) {
+		} else {
 			verify(definition->program);
 			buffer_clear(&print);
 			program_print(definition->program, &print);

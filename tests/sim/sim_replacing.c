@@ -12,7 +12,7 @@
 
 static struct server *newest;
 static uint32_t started, stopped;
-static bool starts_first, is_done;
+static bool starts_first, has_ended, is_done;
 
 static void stop_an_old_server(struct sim *sim)
 {
@@ -36,23 +36,32 @@ static void check_bears_a_loss(struct sim *sim)
 		         cluster_voters(newest->node).count);
 }
 
+/* No further server comes to take the votes of those that were stopped last. */
+static void look_at_result(void *subject, [[maybe_unused]] uint64_t unused1, [[maybe_unused]] uint64_t unused2)
+{
+	check_bears_a_loss(subject);
+	is_done = true;
+}
+
 static void look(void *subject, uint64_t unused1, uint64_t unused2)
 {
 	struct sim *sim = subject;
 	(void)unused1;
 	(void)unused2;
+	if (has_ended)
+		return;
 	sim_after(sim, LOOK_MS, look, 0, 0);
 	if (newest != NULL && (!server_answers(newest) || !node_has_joined(newest->node)))
 		return;
 	if (newest != NULL)
 		check_bears_a_loss(sim);
-	is_done = stopped == sim->founder_count && started == sim->founder_count;
 	if (stopped < sim->founder_count && (newest != NULL || !starts_first))
 		stop_an_old_server(sim);
-	/* If servers start first, one more than the founders runs in the end, so that the last stop is checked too. */
-	is_done = is_done || started > sim->founder_count;
-	if (is_done)
+	if (started == sim->founder_count) {
+		has_ended = true;
+		sim_after(sim, SETTLED_MS * 2, look_at_result, 0, 0);
 		return;
+	}
 	newest = server_create(sim, sim->server_count);
 	sim->servers[sim->server_count++] = newest;
 	started++;

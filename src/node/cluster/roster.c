@@ -391,6 +391,7 @@ static bool next_vote(struct node *node, const struct standings *standings, msec
 	uint32_t wanted = machine_settings(node->machine)->voters;
 	uint32_t voters = 0;
 	uint32_t missing = 0;
+	uint32_t gone = 0;
 	const struct standing *ready = NULL; /* of the data centre with the fewest votes */
 	const struct standing *spare = NULL; /* of the one with the most */
 	const struct standing *away = NULL;
@@ -399,6 +400,7 @@ static bool next_vote(struct node *node, const struct standings *standings, msec
 		bool other = standing->seat->voter && standing->seat->id != node->id;
 		voters += standing->seat->voter;
 		missing += other && !standing->live;
+		gone += other && standing->away;
 		if (standing->ready && (ready == NULL || standing->votes < ready->votes))
 			ready = standing;
 		if (other && standing->away)
@@ -410,7 +412,8 @@ static bool next_vote(struct node *node, const struct standings *standings, msec
 	bool uneven = voters == wanted && missing == 0 && is_lopsided(spare, ready);
 	bool has_vacancy = ready != NULL && voters < RAFT_VOTERS_MAX && (voters < wanted || uneven);
 	note_candidate(&node->cluster->autopilot, has_vacancy ? ready->seat->id : 0, now);
-	if (away != NULL && (!odd || ready != NULL || voters > wanted))
+	/* The quorum falls by one without one vote of an even number, or without two of an odd number. */
+	if (away != NULL && (!odd || gone >= 2 || ready != NULL || voters > wanted))
 		*ret_change = (struct raft_change){RAFT_DEMOTE, away->seat->id};
 	else if (has_vacancy && odd)
 		return next_for_candidate(node, standings, now, ret_change);
@@ -448,21 +451,21 @@ static bool unsettled(const struct node *node, msec now)
 	const struct standing *learner = NULL; /* of the data centre with the fewest votes */
 	const struct standing *voter = NULL;   /* of the one with the most */
 	uint32_t voters = 0;
-	bool absent = false;
+	uint32_t absent = 0;
 	bool full = false; /* and a seat will be free */
 	look_at_all(node, now, &standings);
 	for (uint32_t i = 0; i < standings.count; i++) {
 		const struct standing *standing = &standings.all[i];
 		voters += standing->seat->voter;
-		absent = absent || (standing->seat->voter && !standing->live);
+		absent += standing->seat->voter && !standing->live;
 		full = full || (!standing->seat->voter && !standing->live && standings.count == RAFT_MEMBERS_MAX);
 		if (standing->seat->voter && (voter == NULL || standing->votes > voter->votes))
 			voter = standing;
 		if (!standing->seat->voter && standing->live && (learner == NULL || standing->votes < learner->votes))
 			learner = standing;
 	}
-	bool wants = voters < machine_settings(node->machine)->voters || absent || is_lopsided(voter, learner);
-	return full || (learner != NULL && wants) || (absent && voters % 2 == 0);
+	bool wants = voters < machine_settings(node->machine)->voters || absent > 0 || is_lopsided(voter, learner);
+	return full || (learner != NULL && wants) || absent > voters % 2;
 }
 
 uint64_t roster_displaced(const struct node *node)

@@ -134,9 +134,12 @@ static void start_of_what_is_no_workflow_is_refused(void **state)
 	struct machine_fixture *fixture = prepared(state);
 	starts(fixture, "Nothing", "{}");
 	assert_int_equal(fixture->answer.code, ERR_NOT_FOUND);
-	starts(fixture, "P", "{\"x\":1}");
+	registers(fixture, "job J { exec = [\"true\"] }\n");
+	starts(fixture, "J", "{}");
 	assert_int_equal(fixture->answer.code, ERR_INVALID);
 	assert_tells(fixture, "SELECT count(*) FROM pi_instance", "0");
+	starts(fixture, "P", "{\"x\":1}");
+	assert_tells(fixture, "SELECT process FROM pi_call", "P");
 }
 
 static void instance_keeps_the_version_it_was_started_with(void **state)
