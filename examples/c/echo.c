@@ -36,19 +36,13 @@ static void serve(struct clusterd_client *client, const char *name)
 	struct clusterd_service_options options = CLUSTERD_SERVICE_OPTIONS;
 	struct clusterd_service *service;
 	struct clusterd_error error;
-	char *address, *public_host;
-	if (clusterd_reachable_find(client, &address, &public_host, NULL, 30000, &error) != 0)
-		errx(1, "%s", error.text);
-	options.listen = address;
-	options.advertise = public_host;
 	options.keeper = true; /* Several of these programs can serve one name. */
 	options.topic = name;
 	options.called = called;
 	options.told = told;
-	if (clusterd_service_announce(client, &options, &service, &error) != 0)
+	if (clusterd_service_announce(client, &options, &service, &error) != 0 ||
+	    clusterd_service_wait(service, 30000, &error) != 0)
 		errx(1, "%s", error.text);
-	clusterd_free(address);
-	clusterd_free(public_host);
 	while (!stopped) /* a signal between this look and the wait is seen within a second */
 		clusterd_client_poll(client, 1000);
 	if (clusterd_service_stop(service, 3000, &error) != 0)

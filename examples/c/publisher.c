@@ -23,7 +23,6 @@ int main(int argc, char **argv)
 	struct clusterd_publisher *publisher;
 	struct clusterd_error error;
 	char line[4096];
-	char *address = NULL;
 	size_t subscribers = 0;
 	uint64_t time = 0;
 	int count = 0;
@@ -38,12 +37,9 @@ int main(int argc, char **argv)
 	topic.context = &subscribers;
 	if (clusterd_client_create(&options, &client, &error) != 0)
 		errx(1, "%s", error.text);
-	if (clusterd_reachable_address(client, &address, 30000, &error) != 0)
-		warnx("listening on loopback, which other machines cannot reach: %s", error.text);
-	topic.listen = address;
-	if (clusterd_publisher_create(client, &topic, &publisher, &error) != 0)
+	if (clusterd_publisher_create(client, &topic, &publisher, &error) != 0 ||
+	    clusterd_publisher_flush(publisher, 30000, &error) != 0) /* This waits until the name is listed. */
 		errx(1, "%s", error.text);
-	clusterd_free(address);
 	while (subscribers < strtoul(argv[3], NULL, 10))
 		clusterd_client_poll(client, 1000);
 	while (fgets(line, sizeof line, stdin) != NULL) {

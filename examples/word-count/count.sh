@@ -5,7 +5,7 @@ export LC_ALL=C
 
 if [ "${1:-}" != words ]; then
 	clusterctl allocation ready
-	exec clusterctl collection publish words --partition "$CLUSTERD_TASK/$CLUSTERD_TASKS" --reachable --drop-unreachable \
+	exec clusterctl collection publish words --partition "$CLUSTERD_TASK/$CLUSTERD_TASKS" --drop-unreachable \
 		--epoch-line . -- "$0" words
 fi
 

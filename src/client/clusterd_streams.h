@@ -48,7 +48,7 @@ struct clusterd_publisher_options {
 	uint32_t partitions;   /* … so many parts; 0: it is not divided */
 	bool unlisted;         /* the cluster is not told: subscribers have to know the address */
 	uint64_t allocation;   /* the task that publishes. 0: that in CLUSTERD_ALLOCATION, if the cluster has it */
-	const char *listen;    /* HOST:PORT, port 0: a free one. NULL: "127.0.0.1:0" */
+	const char *listen;    /* HOST:PORT, port 0: a free one. NULL: as clusterd_reachable_find says; with `unlisted`, loopback */
 	const char *advertise; /* HOST or HOST:PORT, as subscribers reach it. NULL: as it listens */
 	int slow;              /* enum clusterd_slow */
 	size_t queue_size;     /* bytes that may wait for a subscriber; what waits is in memory once for all. 0: 4 MiB */
@@ -79,16 +79,17 @@ int clusterd_reachable_address(struct clusterd_client *client, char **ret_listen
 int clusterd_reachable_find(struct clusterd_client *client, char **ret_listen, char **ret_advertise, const char **ret_warning,
                             int timeout_ms, struct clusterd_error *error);
 
-/* Listens, and publishes. CLUSTERD_ERR_INVALID, CLUSTERD_ERR_LIMIT; CLUSTERD_ERR_IO: it cannot listen there; CLUSTERD_ERR_DENIED: it
+/* Listens, and begins to list the name, without blocking. `told` and clusterd_publisher_flush report the outcome.
+ * CLUSTERD_ERR_INVALID, CLUSTERD_ERR_LIMIT; CLUSTERD_ERR_IO: it cannot listen there; CLUSTERD_ERR_DENIED: it
  * would listen to other machines, is unlisted, and the client has no token. */
 int clusterd_publisher_create(struct clusterd_client *client, const struct clusterd_publisher_options *options,
                               struct clusterd_publisher **ret_publisher, struct clusterd_error *error);
 /* Messages that have not been delivered are lost: see clusterd_publisher_finish. Its name is given back, and nobody waits
  * for that: see clusterd_publisher_withdraw. */
 void clusterd_publisher_destroy(struct clusterd_publisher *publisher);
-/* Where it is reached. */
+/* Where it is reached. Without `listen`, this is a loopback address until it is listed; that address stays valid. */
 const char *clusterd_publisher_address(const struct clusterd_publisher *publisher);
-/* Once it is listed: NULL, or a warning for the user that it listens on loopback by default in a cluster of several machines. */
+/* Once it is listed: NULL, or the warning of clusterd_reachable_find about its default address. */
 const char *clusterd_publisher_warning(const struct clusterd_publisher *publisher);
 /* One more message of an epoch that is not complete. It goes out with the next dispatch, or when many have come together.
  * CLUSTERD_ERR_BUSY: not now, see clusterd_publisher_wait; CLUSTERD_ERR_LIMIT: it is too large; CLUSTERD_ERR_INVALID: the epoch is
@@ -97,10 +98,11 @@ int clusterd_publisher_send(struct clusterd_publisher *publisher, uint64_t time,
                             struct clusterd_error *error);
 /* All epochs before `frontier` are complete. CLUSTERD_TIME_END: it was all. CLUSTERD_ERR_INVALID: the frontier is beyond that. */
 int clusterd_publisher_advance(struct clusterd_publisher *publisher, uint64_t frontier, struct clusterd_error *error);
-/* Blocks until something can be sent. CLUSTERD_ERR_TIMEOUT. */
+/* Blocks until something can be sent. With CLUSTERD_SLOW_BLOCK, a full queue waits for the name to be listed. Errors as below. */
 int clusterd_publisher_wait(struct clusterd_publisher *publisher, int timeout_ms, struct clusterd_error *error);
-/* Blocks until the system has taken all for each subscriber that is there. The first flush also waits, for at most 5 s, until the
- * subscribers that were waiting for the topic have connected. CLUSTERD_ERR_TIMEOUT. */
+/* Blocks until the system has taken all for each subscriber that is there. The first flush also waits until the name is listed, and
+ * then for at most 5 s until the subscribers that were waiting for the topic have connected. CLUSTERD_ERR_TIMEOUT, or why the name
+ * was never listed: CLUSTERD_ERR_EXISTS if it is still taken at the timeout, CLUSTERD_ERR_IO if this machine has no node. */
 int clusterd_publisher_flush(struct clusterd_publisher *publisher, int timeout_ms, struct clusterd_error *error);
 /* Ends the stream, and flushes. With CLUSTERD_SLOW_BLOCK it then blocks until each subscriber has left, or its machine has acknowledged
  * everything. CLUSTERD_ERR_IO: a subscriber was dropped meanwhile, because its machine stopped answering; CLUSTERD_ERR_TIMEOUT. */
@@ -249,7 +251,7 @@ struct clusterd_service_options {
 	const char *schema;    /* NULL: "" */
 	bool unlisted;         /* the cluster is not told */
 	uint64_t allocation;   /* as for a publisher */
-	const char *listen;    /* HOST:PORT; NULL: "127.0.0.1:0" */
+	const char *listen;    /* as for a publisher */
 	const char *advertise; /* HOST or HOST:PORT; NULL: as it listens */
 	uint32_t callers_max;  /* connections; 0: 1000. Each may have 1000 requests, or 4 MiB of them, under way */
 	clusterd_service_called *called;
@@ -262,10 +264,12 @@ struct clusterd_service_options {
 /* As clusterd_publisher_create. */
 int clusterd_service_announce(struct clusterd_client *client, const struct clusterd_service_options *options,
                               struct clusterd_service **ret_service, struct clusterd_error *error);
+/* Blocks until the name has been listed. It fails as clusterd_publisher_flush does. */
+int clusterd_service_wait(struct clusterd_service *service, int timeout_ms, struct clusterd_error *error);
 /* As clusterd_publisher_withdraw; the callers that it has stay. */
 int clusterd_service_withdraw(struct clusterd_service *service, int timeout_ms, struct clusterd_error *error);
 /* Begins a stop in which no call fails: refuses new callers, tells the others to send nothing more, and withdraws as above. Then
- * dispatch while clusterd_service_is_busy, and destroy the service. */
+ * dispatch while clusterd_service_is_busy, and destroy the service. If the name was refused and never listed, it returns the cause. */
 int clusterd_service_stop(struct clusterd_service *service, int timeout_ms, struct clusterd_error *error);
 /* Whether a caller waits for an answer, or the kernel has not yet taken all answers. */
 bool clusterd_service_is_busy(const struct clusterd_service *service);

@@ -46,6 +46,7 @@ struct clusterd_binding {
 	size_t sent;   /* calls that were sent and have not ended */
 	struct visitor visitor;
 	struct visit *visit;
+	struct error visit_error; /* This says why the last connection to `address` has failed, if it has. */
 	struct timer timer; /* to visit again */
 	struct timer check; /* whether the connected service is gone */
 	struct dialogue dialogue;
@@ -95,12 +96,25 @@ static void call_end(struct clusterd_service_call *call, struct slice data, cons
 		answered(context, data.data, data.size, error != NULL ? &public : NULL);
 }
 
+static void explain_timeout(const struct clusterd_service_call *call, struct error *error)
+{
+	const struct clusterd_binding *binding = call->binding;
+	if (call->sent || binding->dialogue.channel != NULL)
+		error_set(error, ERR_TIMEOUT, "timed out waiting for %s", binding->topic);
+	else if (binding->address == NULL)
+		error_set(error, ERR_TIMEOUT, "timed out waiting for %s: no server was found", binding->topic);
+	else
+		error_set(error, ERR_TIMEOUT, "timed out waiting for %s: its server at %s cannot be reached: %.250s",
+		          binding->topic, binding->address,
+		          binding->visit_error.code != 0 ? binding->visit_error.text : "no answer");
+}
+
 static void time_is_out(void *context)
 {
 	struct clusterd_service_call *call = context;
 	struct error why = call->why;
 	if (why.code == 0)
-		error_set(&why, ERR_TIMEOUT, "timed out waiting for %s", call->binding->topic);
+		explain_timeout(call, &why);
 	call_end(call, SLICE(""), &why);
 }
 
@@ -244,6 +258,7 @@ static void visited(void *context, const struct greeting *greeting, struct chann
 	struct clusterd_service_call *next;
 	struct link_base *base = &binding->client->base;
 	(void)greeting;
+	binding->visit_error = error != NULL ? *error : (struct error){};
 	binding->visit = NULL;
 	if (error != NULL && ++binding->failed < binding->servers) {
 		use_next_server(binding);
@@ -299,6 +314,7 @@ static bool placed(void *context, uint32_t part, const char *address, uint64_t a
 	binding->address = mem_string(address);
 	binding->visitor.allocation = allocation;
 	if (moved) {
+		binding->visit_error.code = 0;
 		visit_cancel(binding->visit);
 		binding->visit = NULL;
 	}

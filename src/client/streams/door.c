@@ -33,6 +33,9 @@ struct door {
 	LIST_HEAD(, channel) admitted;
 	const char *refusal; /* see door_refuse */
 	struct channel *channel;
+	struct channel *first_channel; /* This and `first_address` are what door_move has replaced. */
+	struct buffer first_address;
+	char *advertise;
 	struct timer pause;
 	char *topic;
 	char *schema;
@@ -165,28 +168,40 @@ static void receive(struct door *door, int descriptor)
 
 /* --- the socket ---------------------------------------------------------------------------------------------------- */
 
-static void listen_again(void *context)
+static void watch_sockets(struct door *door, uint32_t events)
 {
-	struct door *door = context;
-	channel_watch(door->channel, EPOLLIN);
+	channel_watch(door->channel, events);
+	if (door->first_channel != NULL)
+		channel_watch(door->first_channel, events);
 }
 
-static void door_ready(void *context, uint32_t events)
+static void listen_again(void *context)
 {
-	struct door *door = context;
-	(void)events;
+	watch_sockets(context, EPOLLIN);
+}
+
+static void accept_from(struct door *door, const struct channel *channel)
+{
 	for (int i = 0; i < ACCEPTS_PER_TURN; i++) {
-		int descriptor = accept4(door->channel->descriptor, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+		int descriptor = accept4(channel->descriptor, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
 		if (descriptor >= 0) {
 			receive(door, descriptor);
 		} else if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
-			channel_watch(door->channel, 0);
+			watch_sockets(door, 0);
 			timers_set(&door->base->timers, &door->pause, door->base->now + PAUSE_MS);
 			return;
 		} else if (errno != EINTR && errno != ECONNABORTED) {
 			return;
 		}
 	}
+}
+
+static void door_ready(void *context, uint32_t)
+{
+	struct door *door = context;
+	accept_from(door, door->channel);
+	if (door->first_channel != NULL)
+		accept_from(door, door->first_channel);
 }
 
 static int listen_at(struct door *door, const struct address *address, const char *text, bool listed, struct error *error)
@@ -259,20 +274,24 @@ static int check(const struct door_options *options, struct error *error)
 	return 0;
 }
 
+static int open_socket(struct door *door, const char *listen, const char *advertise, bool listed, struct error *error)
+{
+	struct address choices[ADDRESS_CHOICES];
+	size_t count;
+	int code = address_resolve(listen, true, choices, &count, error);
+	if (code == 0)
+		code = listen_at(door, &choices[0], listen, listed, error);
+	return code != 0 ? code : say_where(door, advertise, error);
+}
+
 static int open_it(struct door *door, const struct door_options *options, struct error *error)
 {
 	const char *listen = options->listen != NULL ? options->listen : DOOR_LISTEN_DEFAULT;
-	struct address choices[ADDRESS_CHOICES];
-	size_t count;
 	int code = check(options, error);
 	door->config.life = options->life;
 	if (code == 0 && options->life == 0)
 		code = channel_draw(&door->config.life, sizeof door->config.life, error);
-	if (code == 0)
-		code = address_resolve(listen, true, choices, &count, error);
-	if (code == 0)
-		code = listen_at(door, &choices[0], listen, options->listed, error);
-	return code != 0 ? code : say_where(door, options->advertise, error);
+	return code != 0 ? code : open_socket(door, listen, options->advertise, options->listed, error);
 }
 
 int door_open(struct clusterd_client *client, const struct door_options *options, struct door **ret_door, struct error *error)
@@ -290,6 +309,7 @@ int door_open(struct clusterd_client *client, const struct door_options *options
 	}
 	door->topic = mem_string(options->topic);
 	door->schema = mem_string(options->schema);
+	door->advertise = mem_string(options->advertise);
 	door->config.listens = true;
 	door->config.topic = door->topic;
 	door->config.schema = door->schema;
@@ -308,6 +328,28 @@ int door_open(struct clusterd_client *client, const struct door_options *options
 	return 0;
 }
 
+int door_move(struct door *door, const char *listen, const char *advertise, struct error *error)
+{
+	if (strcmp(listen, DOOR_LISTEN_DEFAULT) == 0 && advertise == NULL)
+		return 0;
+	struct channel *channel = door->channel;
+	struct buffer address = door->address;
+	door->channel = NULL;
+	door->address = BUFFER_EMPTY;
+	int code = open_socket(door, listen, door->advertise != NULL ? door->advertise : advertise, true, error);
+	if (code != 0) {
+		channel_destroy(door->channel);
+		buffer_finish(&door->address);
+		door->channel = channel;
+		door->address = address;
+		return code;
+	}
+	door->first_channel = channel;
+	door->first_address = address;
+	stream_auth_retarget(door->auth, door_address(door), door->allocation);
+	return 0;
+}
+
 void door_close(struct door *door)
 {
 	struct stranger *stranger;
@@ -321,6 +363,9 @@ void door_close(struct door *door)
 	timers_set(&door->base->timers, &door->pause, MSEC_NEVER);
 	channel_destroy(door->channel);
 	buffer_finish(&door->address);
+	channel_destroy(door->first_channel);
+	buffer_finish(&door->first_address);
+	mem_free(door->advertise);
 	mem_free(door->topic);
 	mem_free(door->schema);
 	mem_free(door);
@@ -357,7 +402,7 @@ bool door_forget_default_allocation(struct door *door)
 		return false;
 	door->allocation_is_default = false;
 	door->allocation = 0;
-	stream_auth_forget_allocation(door->auth);
+	stream_auth_retarget(door->auth, door_address(door), 0);
 	return true;
 }
 

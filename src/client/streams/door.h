@@ -34,6 +34,9 @@ struct door_options {
 
 /* ERR_DENIED: it is to listen to others than this machine, unlisted and without a token; ERR_IO, ERR_INVALID, ERR_LIMIT. */
 int door_open(struct clusterd_client *client, const struct door_options *options, struct door **ret_door, struct error *error);
+/* Gives a listed door on DOOR_LISTEN_DEFAULT its final address. `advertise` may be NULL, and yields to the door's own option.
+ * The first address stays valid, because the program may have passed it on. */
+int door_move(struct door *door, const char *listen, const char *advertise, struct error *error);
 void door_close(struct door *door);                  /* NULL is fine */
 /* Turns new connections away with ERR_BUSY and this text, which must outlive the door. */
 void door_refuse(struct door *door, const char *reason);

@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "client/session.h"
-#include "wire/probe.h"
+#include "client/streams/reachable.h"
 
 #include <stdlib.h>
 
@@ -14,10 +14,12 @@ struct listing {
 	struct door *door;
 	struct clusterd_session *session;
 	struct clusterd_request *request;
-	struct clusterd_request *probe;
+	struct reachable_search *search;
+	struct listing_start *start;
 	uint64_t publication; /* the id that it last had */
 	const Clusterd__Wire__Published *published; /* It is valid only while `told` reports the publication. */
-	bool unreachable; /* from some machines of the cluster, by default */
+	bool needs_address;
+	const char *warning;
 	struct timer timer; /* to try again */
 	listing_told *told;
 	void *context;
@@ -33,6 +35,10 @@ static void try_later(struct listing *listing, const struct clusterd_error *erro
 	error_set(&why, error->code, "%s%s", error->text,
 	          taken_from_task ? "; if that is the task which this one replaces, set update = {stop_first: true} in the job"
 	                            "; tasks that run together need a name or a partition each" : "");
+	if (listing->start->is_pending) {
+		listing->start->error = why;
+		listing->start->is_over = why.code == ERR_IO || why.code == ERR_DENIED || why.code == ERR_INVALID;
+	}
 	timers_set(&base->timers, &listing->timer, base->now + RETRY_MS);
 	listing->told(listing->context, &why);
 }
@@ -42,6 +48,7 @@ static void published(void *context, struct clusterd_reply *reply, const struct 
 	struct listing *listing = context;
 	if (error == NULL) {
 		bool has_body = reply->response->body_case == CLUSTERD__WIRE__RESPONSE__BODY_PUBLISHED;
+		*listing->start = (struct listing_start){.is_over = true};
 		listing->publication = clusterd_reply_id(reply);
 		listing->published = has_body ? reply->response->published : NULL;
 	}
@@ -70,10 +77,31 @@ static void session_changed(void *context, uint64_t id, const struct clusterd_er
 	try_later(listing, error);
 }
 
+static void address_found(void *context, const struct reachable *found, const struct error *error)
+{
+	struct listing *listing = context;
+	struct clusterd_error public;
+	struct error failure;
+	listing->search = NULL;
+	if (error != NULL || door_move(listing->door, found->listen, found->advertise, &failure) != 0) {
+		client_say(&public, error != NULL ? error : &failure);
+		try_later(listing, &public);
+		return;
+	}
+	listing->needs_address = false;
+	listing->warning = found->warning;
+	publish(listing);
+}
+
 static void publish(struct listing *listing)
 {
+	if (listing->needs_address) {
+		listing->search = reachable_begin(listing->client, CLUSTERD_NO_TIMEOUT, address_found, listing);
+		return;
+	}
 	if (listing->session == NULL)
 		listing->session = clusterd_session_create(listing->client, 0, session_changed, listing);
+	listing->options.address = door_address(listing->door);
 	listing->options.allocation = door_allocation(listing->door);
 	listing->request = clusterd_topic_publish_begin(listing->session, &listing->options, CLUSTERD_NO_TIMEOUT,
 	                                                published, listing);
@@ -84,12 +112,21 @@ static void time_has_come(void *context)
 	publish(context);
 }
 
-static void probed(void *context, struct clusterd_reply *reply, const struct error *error)
+int listing_start_check(const struct listing_start *start, struct error *error)
 {
-	struct listing *listing = context;
-	listing->probe = NULL;
-	listing->unreachable = error == NULL &&
-	                       slice_is(probe_member(buffer_slice(&reply->payload), PROBE_SEVERAL_MACHINES), "true");
+	if (!start->is_pending)
+		return 0;
+	if (start->error.code == 0)
+		return error_set(error, ERR_TIMEOUT, "the name is not listed: the cluster has not answered yet");
+	return error_set(error, start->error.code, "the name is not listed: %.450s", start->error.text);
+}
+
+int listing_start_wait(struct clusterd_client *client, const struct listing_start *start, msec deadline,
+                       struct error *error)
+{
+	if (start->is_pending && client_turn_until(client, &start->is_over, deadline, error) == ERR_CONFLICT)
+		return ERR_CONFLICT;
+	return listing_start_check(start, error);
 }
 
 size_t listing_subscribers(const struct listing *listing, const uint64_t **ret_subscribers)
@@ -100,27 +137,25 @@ size_t listing_subscribers(const struct listing *listing, const uint64_t **ret_s
 
 const char *listing_warning(const struct listing *listing)
 {
-	if (listing == NULL || !listing->unreachable)
-		return NULL;
-	return "listening on loopback, which the other machines of the cluster cannot reach";
+	return listing != NULL ? listing->warning : NULL;
 }
 
 struct listing *listing_create(struct clusterd_client *client, const struct clusterd_publish_options *options,
-                               struct door *door, bool default_address, listing_told *told, void *context)
+                               struct door *door, bool default_address, struct listing_start *start,
+                               listing_told *told, void *context)
 {
-	struct probe probe;
 	struct listing *listing = mem_zero(sizeof *listing);
 	listing->client = client;
 	listing->options = *options;
 	listing->options.topic = mem_string(options->topic);
 	listing->options.schema = mem_string(options->schema);
-	listing->options.address = door_address(door);
 	listing->door = door;
 	listing->timer = (struct timer){.call = time_has_come, .context = listing};
 	listing->told = told;
 	listing->context = context;
-	if (default_address) /* The node answers this at once, and so before the publication. */
-		listing->probe = request_begin(client, probe_request(&probe), SLICE(""), CLUSTERD_NO_TIMEOUT, probed, listing);
+	listing->needs_address = default_address;
+	listing->start = start;
+	*start = (struct listing_start){.is_pending = true};
 	publish(listing);
 	return listing;
 }
@@ -149,6 +184,8 @@ int listing_withdraw(struct listing *listing, int timeout_ms, struct clusterd_er
 	if (listing == NULL)
 		return 0;
 	struct clusterd_session *session = listing->session;
+	listing->start->is_over = true;
+	error_set(&listing->start->error, ERR_CLOSED, "it was withdrawn");
 	listing->session = NULL;
 	listing_destroy(listing);
 	if (session == NULL)
@@ -165,7 +202,7 @@ void listing_destroy(struct listing *listing)
 		return;
 	timers_set(&listing->client->base.timers, &listing->timer, MSEC_NEVER);
 	clusterd_request_cancel(listing->request);
-	clusterd_request_cancel(listing->probe);
+	reachable_cancel(listing->search);
 	clusterd_session_destroy(listing->session);
 	mem_free((char *)(uintptr_t)listing->options.topic);
 	mem_free((char *)(uintptr_t)listing->options.schema);

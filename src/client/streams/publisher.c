@@ -59,7 +59,6 @@ static void listed(void *context, const struct error *error)
 {
 	struct clusterd_publisher *publisher = context;
 	const uint64_t *subscribers;
-	publisher->listing_failed = error != NULL;
 	if (error == NULL) {
 		size_t count = listing_subscribers(publisher->listing, &subscribers);
 		audience_name(&publisher->audience, subscribers, count);
@@ -71,8 +70,7 @@ static void listed(void *context, const struct error *error)
 static void give_up_audience(void *context)
 {
 	struct clusterd_publisher *publisher = context;
-	if (publisher->audience.named)
-		publisher->absent = publisher->audience.count;
+	publisher->absent = publisher->audience.count;
 	audience_finish(&publisher->audience);
 	send_soon(publisher);
 }
@@ -80,13 +78,13 @@ static void give_up_audience(void *context)
 static bool expects_audience(const struct clusterd_publisher *publisher)
 {
 	const struct audience *audience = &publisher->audience;
-	return audience->backlog != NULL && (audience->named || (publisher->listing != NULL && !publisher->listing_failed));
+	return audience->backlog != NULL && (audience->named || publisher->listing != NULL);
 }
 
 static void limit_wait_for_audience(struct clusterd_publisher *publisher)
 {
 	struct link_base *base = &publisher->client->base;
-	if (expects_audience(publisher) && publisher->audience_timer.place == 0)
+	if (expects_audience(publisher) && publisher->audience.named && publisher->audience_timer.place == 0)
 		timers_set(&base->timers, &publisher->audience_timer, timers_now() + AUDIENCE_WAIT_MS);
 }
 
@@ -370,6 +368,8 @@ int publisher_make_room(struct clusterd_publisher *publisher, size_t size, struc
 		return 0;
 	publisher->blocked = true;
 	publisher->can_send = false;
+	if (publisher->start.is_pending)
+		return error_set(error, ERR_BUSY, "the queue is full, and the name is not listed yet");
 	return error_set(error, ERR_BUSY, "a subscriber is too slow: more than %zu bytes are queued for it",
 	                 publisher->options.queue_size);
 }
@@ -473,7 +473,8 @@ static void list(struct clusterd_publisher *publisher, const struct clusterd_pub
 	listing.schema = options->schema;
 	listing.partitions = options->partitions;
 	listing.part = options->partition;
-	publisher->listing = listing_create(publisher->client, &listing, publisher->door, options->listen == NULL, listed, publisher);
+	publisher->listing = listing_create(publisher->client, &listing, publisher->door, options->listen == NULL,
+	                                    &publisher->start, listed, publisher);
 }
 
 int publisher_create(struct clusterd_client *client, const struct clusterd_publisher_options *options, int kind,
@@ -578,9 +579,12 @@ int clusterd_publisher_wait(struct clusterd_publisher *publisher, int timeout_ms
 	struct clusterd_client *client = publisher->client;
 	struct error failure;
 	client_look_at_clock(client);
+	msec deadline = client_deadline(client, timeout_ms);
+	if (!publisher_has_room(publisher, 1) && listing_start_wait(client, &publisher->start, deadline, &failure) != 0)
+		return client_say(error, &failure);
 	publisher->can_send = publisher_has_room(publisher, 1);
 	publisher->blocked = !publisher->can_send;
-	int code = client_turn_until(client, &publisher->can_send, client_deadline(client, timeout_ms), &failure);
+	int code = client_turn_until(client, &publisher->can_send, deadline, &failure);
 	if (code == ERR_TIMEOUT)
 		error_set(&failure, code, "timed out waiting for a slow subscriber");
 	return code == 0 ? 0 : client_say(error, &failure);
@@ -591,9 +595,12 @@ int clusterd_publisher_flush(struct clusterd_publisher *publisher, int timeout_m
 	struct clusterd_client *client = publisher->client;
 	struct error failure;
 	client_look_at_clock(client);
+	msec deadline = client_deadline(client, timeout_ms);
+	if (listing_start_wait(client, &publisher->start, deadline, &failure) != 0)
+		return client_say(error, &failure);
 	send_soon(publisher);
 	limit_wait_for_audience(publisher);
-	int code = client_turn_until(client, &publisher->drained, client_deadline(client, timeout_ms), &failure);
+	int code = client_turn_until(client, &publisher->drained, deadline, &failure);
 	if (code == ERR_TIMEOUT)
 		error_set(&failure, code, "timed out waiting for subscribers to receive all messages");
 	return code == 0 ? 0 : client_say(error, &failure);

@@ -36,10 +36,10 @@ struct clusterd_publisher {
 	struct clusterd_publisher_options options; /* of its texts only `told` and what is no pointer */
 	struct door *door;
 	struct listing *listing; /* NULL: the cluster is not told */
+	struct listing_start start;
 	struct backlog backlog;
 	struct audience audience;
 	struct timer audience_timer; /* It runs from the moment that the audience first holds the publisher up. */
-	bool listing_failed;         /* The last attempt has failed, so no list of waiting subscribers is on its way. */
 	size_t absent;               /* So many waiting subscribers have not connected in time. */
 	enum stream_frame_type type; /* STREAM_DATA or STREAM_CHANGES */
 	TAILQ_HEAD(feed_list, feed) feeds;

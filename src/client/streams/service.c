@@ -38,6 +38,7 @@ struct clusterd_service {
 	struct clusterd_client *client;
 	struct door *door;
 	struct listing *listing;
+	struct listing_start start;
 	TAILQ_HEAD(caller_list, caller) callers;
 	struct service_request_list orphans; /* whose callers are gone */
 	size_t caller_count;
@@ -261,9 +262,19 @@ int clusterd_service_announce(struct clusterd_client *client, const struct clust
 	listing.kind = known.keeper ? CLUSTERD_TOPIC_KEEPER : CLUSTERD_TOPIC_SERVICE;
 	listing.schema = known.schema;
 	if (!known.unlisted)
-		service->listing = listing_create(client, &listing, service->door, known.listen == NULL, listed, service);
+		service->listing = listing_create(client, &listing, service->door, known.listen == NULL,
+		                                  &service->start, listed, service);
 	*ret_service = service;
 	return 0;
+}
+
+int clusterd_service_wait(struct clusterd_service *service, int timeout_ms, struct clusterd_error *error)
+{
+	struct clusterd_client *client = service->client;
+	struct error failure;
+	client_look_at_clock(client);
+	int code = listing_start_wait(client, &service->start, client_deadline(client, timeout_ms), &failure);
+	return code == 0 ? 0 : client_say(error, &failure);
 }
 
 const char *clusterd_service_address(const struct clusterd_service *service)
@@ -288,7 +299,10 @@ int clusterd_service_stop(struct clusterd_service *service, int timeout_ms, stru
 	door_refuse(service->door, "is stopping");
 	TAILQ_FOREACH (caller, &service->callers, entry)
 		dialogue_say(&caller->dialogue, STREAM_RESPONSE, SERVICE_STOPPING, SLICE(""));
-	return clusterd_service_withdraw(service, timeout_ms, error);
+	struct error refusal;
+	bool was_refused = service->start.error.code != 0 && listing_start_check(&service->start, &refusal) != 0;
+	int code = clusterd_service_withdraw(service, timeout_ms, error);
+	return was_refused ? client_say(error, &refusal) : code;
 }
 
 bool clusterd_service_is_busy(const struct clusterd_service *service)

@@ -114,11 +114,13 @@ struct stream_auth *stream_auth_create(struct clusterd_client *client, const str
 	return auth;
 }
 
-void stream_auth_forget_allocation(struct stream_auth *auth)
+void stream_auth_retarget(struct stream_auth *auth, const char *address, uint64_t allocation)
 {
 	timers_set(&auth->client->base.timers, &auth->timer, MSEC_NEVER);
 	clusterd_request_cancel(auth->request);
-	auth->options.target.allocation = 0;
+	mem_free(auth->address);
+	auth->address = mem_string(address);
+	auth->options.target.allocation = allocation;
 	auth->key_count = 0;
 	refresh(auth);
 }

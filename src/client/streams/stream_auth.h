@@ -28,8 +28,8 @@ struct stream_auth_options {
 
 struct stream_auth *stream_auth_create(struct clusterd_client *client, const struct stream_auth_options *options);
 void stream_auth_destroy(struct stream_auth *auth); /* NULL is fine */
-/* Fetches the keys for the same target without an allocation. */
-void stream_auth_forget_allocation(struct stream_auth *auth);
+/* Fetches the keys for the same topic with this address and allocation. */
+void stream_auth_retarget(struct stream_auth *auth, const char *address, uint64_t allocation);
 
 /* A tls_find_key whose context is the stream_auth. */
 bool stream_auth_find_key(void *context, struct slice identity, unsigned char ret_key[TICKET_KEY_SIZE]);

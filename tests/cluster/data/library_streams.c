@@ -257,6 +257,103 @@ static void a_reader_gets_all_partitions()
 		clusterd_collection_destroy(parts[i]);
 }
 
+/* --- taken names --- */
+
+/* The test repeats a wait until the node has answered, so that no timeout depends on the machine's speed. */
+#define FAILS_AS_TAKEN(call)                           \
+	do {                                           \
+		while ((call) == CLUSTERD_ERR_TIMEOUT) \
+			continue;                      \
+		CHECK((call) == CLUSTERD_ERR_EXISTS);  \
+	} while (false)
+
+static void count_message(void *count, const struct clusterd_message *)
+{
+	++*(int *)count;
+}
+
+static void a_publisher_keeps_its_messages_until_it_has_the_name()
+{
+	static const char message[1000];
+	struct clusterd_publisher_options options = CLUSTERD_PUBLISHER_OPTIONS;
+	struct clusterd_subscriber_options wanted = CLUSTERD_SUBSCRIBER_OPTIONS;
+	struct clusterd_publisher *first, *second;
+	struct clusterd_subscriber *subscriber;
+	int sent = 0, received = 0;
+	options.topic = wanted.topic = "taken";
+	options.queue_size = 100000;
+	CHECK(clusterd_publisher_create(client, &options, &first, &error) == 0);
+	CHECK(clusterd_publisher_flush(first, LONG, &error) == 0);
+	wanted.wait = true;
+	wanted.came = count_message;
+	wanted.context = &received;
+	CHECK(clusterd_subscriber_create(client, &wanted, &subscriber, &error) == 0);
+	UNTIL(clusterd_subscriber_check(subscriber, nullptr) == 0);
+
+	CHECK(clusterd_publisher_create(client, &options, &second, &error) == 0);
+	FAILS_AS_TAKEN(clusterd_publisher_flush(second, 20, &error));
+	while (clusterd_publisher_send(second, 0, message, sizeof message, &error) == 0)
+		CHECK(++sent < 1000);
+	CHECK(error.code == CLUSTERD_ERR_BUSY && strstr(error.text, "not listed") != nullptr);
+	FAILS_AS_TAKEN(clusterd_publisher_wait(second, 20, &error));
+	FAILS_AS_TAKEN(clusterd_publisher_finish(second, 20, &error));
+	clusterd_publisher_destroy(first);
+	CHECK(clusterd_publisher_finish(second, LONG, &error) == 0);
+	UNTIL(received == sent);
+	clusterd_subscriber_destroy(subscriber);
+	clusterd_publisher_destroy(second);
+}
+
+static void a_collection_reports_a_taken_name()
+{
+	struct clusterd_publisher_options options = CLUSTERD_PUBLISHER_OPTIONS;
+	struct clusterd_collection *first, *second;
+	options.topic = "taken-collection";
+	CHECK(clusterd_collection_create(client, &options, false, 0, &first, &error) == 0);
+	CHECK(clusterd_publisher_flush(clusterd_collection_publisher(first), LONG, &error) == 0);
+	CHECK(clusterd_collection_create(client, &options, false, 0, &second, &error) == 0);
+	struct clusterd_publisher *publisher = clusterd_collection_publisher(second);
+	FAILS_AS_TAKEN(clusterd_publisher_finish(publisher, 20, &error));
+	CHECK(clusterd_publisher_withdraw(publisher, LONG, &error) == 0);
+	CHECK(clusterd_publisher_finish(publisher, LONG, &error) == CLUSTERD_ERR_CLOSED);
+	clusterd_collection_destroy(second);
+	clusterd_collection_destroy(first);
+}
+
+static void a_service_reports_a_taken_name()
+{
+	struct clusterd_service_options options = CLUSTERD_SERVICE_OPTIONS;
+	struct clusterd_service *first, *second;
+	options.topic = "taken-service";
+	options.called = called;
+	CHECK(clusterd_service_announce(client, &options, &first, &error) == 0);
+	CHECK(clusterd_service_wait(first, LONG, &error) == 0);
+	CHECK(clusterd_service_announce(client, &options, &second, &error) == 0);
+	FAILS_AS_TAKEN(clusterd_service_wait(second, 20, &error));
+	CHECK(clusterd_service_stop(second, LONG, &error) == CLUSTERD_ERR_EXISTS);
+	clusterd_service_destroy(second);
+	clusterd_service_destroy(first);
+}
+
+static void a_timeout_names_the_unreachable_server()
+{
+	struct clusterd_service_options options = CLUSTERD_SERVICE_OPTIONS;
+	struct clusterd_service *service;
+	options.topic = "away";
+	options.schema = "service(Text,Text)";
+	options.listen = "127.0.0.1:0";
+	options.advertise = "127.0.0.1:1";
+	options.called = called;
+	CHECK(clusterd_service_announce(client, &options, &service, &error) == 0);
+	struct clusterd_binding *binding = bind_to("away", true);
+	do
+		CHECK(clusterd_service_call(binding, "", 0, nullptr, nullptr, 50, &error) == CLUSTERD_ERR_TIMEOUT);
+	while (strstr(error.text, "refused") == nullptr);
+	CHECK(strstr(error.text, "127.0.0.1:1") != nullptr);
+	clusterd_binding_destroy(binding);
+	clusterd_service_destroy(service);
+}
+
 int main(int argc, char **argv)
 {
 	struct clusterd_client_options options = CLUSTERD_CLIENT_OPTIONS;
@@ -267,6 +364,10 @@ int main(int argc, char **argv)
 	a_service_has_several_servers();
 	a_reader_passes_a_worker_that_has_not_committed();
 	a_reader_gets_all_partitions();
+	a_publisher_keeps_its_messages_until_it_has_the_name();
+	a_collection_reports_a_taken_name();
+	a_service_reports_a_taken_name();
+	a_timeout_names_the_unreachable_server();
 	clusterd_client_destroy(client);
 	printf("job %" PRIu64 "\n", job);
 	return 0;

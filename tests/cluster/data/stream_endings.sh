@@ -34,20 +34,20 @@ line_after() { until [ -e "$1" ]; do sleep 0.2; done && echo line; }
 unlisted() { of a topic lookup "$1" 2>&1 | grep -q "there is no topic"; }
 
 # These faults need a session to expire, so they run together.
-spawn a tail topic publish tail --reachable --drop-unreachable --subscribers 1 < <(line_after isolated)
+spawn a tail topic publish tail --drop-unreachable --subscribers 1 < <(line_after isolated)
 spawn cut tail_reader topic subscribe tail --wait
 spawn cut lost topic publish lost --listen "$(address_in cut):0" <>quiet
 spawn b lost_reader topic subscribe lost --wait --markers
-spawn a idle topic publish idle --reachable <>quiet
+spawn a idle topic publish idle <>quiet
 spawn cut idle_reader topic subscribe idle --wait --markers
-spawn a resumed topic publish resumed --reachable --drop-unreachable --subscribers 1 < <(line_after isolated && line_after healed)
+spawn a resumed topic publish resumed --drop-unreachable --subscribers 1 < <(line_after isolated && line_after healed)
 spawn cut resumed_reader topic subscribe resumed --wait --markers
-spawn a bulk topic publish bulk --reachable --subscribers 1 < <(line_after isolated && seq -f %01000g 11999)
-spawn a brief topic publish brief --reachable --subscribers 1 < <(line_after isolated)
+spawn a bulk topic publish bulk --subscribers 1 < <(line_after isolated && seq -f %01000g 11999)
+spawn a brief topic publish brief --subscribers 1 < <(line_after isolated)
 for name in bulk brief; do spawn away ${name}_reader topic subscribe $name --wait; done
-spawn a pair topic publish pair --reachable --subscribers 2 <<<line
+spawn a pair topic publish pair --subscribers 2 <<<line
 spawn away pair_reader topic subscribe pair --wait
-spawn a killed topic publish killed --reachable <>quiet
+spawn a killed topic publish killed <>quiet
 spawn b killed_reader topic subscribe killed --wait
 spawn cut mute service announce mute --tagged --listen "$(address_in cut):0" -- sed -un "w called"
 spawn b caller service call mute 1 --wait --timeout 1h
@@ -77,11 +77,11 @@ kill -KILL "${process[killed]}"
 is_stale() { ! is_live; }
 until_true "an isolated subscriber is stale" is_stale
 same "before TCP gives the connection up" "$(grep -c '^lost: .*timed out' idle_reader.log)" 0
-spawn a part topic publish parts --partition 1/2 --reachable <>quiet
+spawn a part topic publish parts --partition 1/2 <>quiet
 spawn b parts topic subscribe parts --wait
 says "a subscriber names the partition that it waits for" parts.log "no publisher of parts.0.*waiting"
 
-spawn a slow service announce slow --tagged --reachable -- sh -c 'until [ -e started ]; do sleep 0.2; done; exec cat'
+spawn a slow service announce slow --tagged -- sh -c 'until [ -e started ]; do sleep 0.2; done; exec cat'
 spawn b slow_call service call slow hello --wait --timeout 1h
 says "a service is announced while its program starts" slow.log "announced at"
 touch started

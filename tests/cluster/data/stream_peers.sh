@@ -45,14 +45,12 @@ until_true "a subscriber stops reading" is_full
 power_off gone
 spawn a second collection publish stock --keeper --reachable < <(repeat +second)
 
-spawn a local service announce local --tagged -- cat
-until_true "the default address gets a warning" grep -qs "warning: .*loopback.*--reachable" local.log
-spawn b elsewhere service announce elsewhere --tagged --reachable -- cat
-until_true "--reachable needs the node of its machine" grep -qs "use the node on this machine" elsewhere.log
-has "and excludes --listen" "$(at_b topic publish t --reachable --listen 127.0.0.1:0)" "cannot be used with"
+spawn b elsewhere service announce elsewhere --tagged -- cat
+until_true "the default address needs the node of its machine" grep -qs "use the node on this machine" elsewhere.log
+has "--reachable excludes --listen" "$(at_b topic publish t --reachable --listen 127.0.0.1:0)" "cannot be used with"
 has "a reply timeout is checked" "$(at_b service announce s --tagged --reply-timeout 0s -- cat)" "must be a duration"
-spawn a echo service announce echo --tagged --reachable --reply-timeout 5s -- sed -u -e "/skip/w $work/skipped" -e /skip/d
-same "a reachable service answers another machine" "$(at_b service call echo 1 --wait)" 1
+spawn a echo service announce echo --tagged --reply-timeout 5s -- sed -u -e "/skip/w $work/skipped" -e /skip/d
+same "a service answers another machine" "$(at_b service call echo 1 --wait)" 1
 same "and gets no warning" "$(grep -c warning echo.log)" 0
 at_b service call echo skip >skip.out &
 skip=$!

@@ -68,8 +68,7 @@ static void told(void *context, const struct clusterd_publisher_news *news)
 	struct feeder *feeder = context;
 	if (news->listed && !feeder->name.was_listed) {
 		fprintf(stderr, "published at %s\n", clusterd_publisher_address(feeder->publisher));
-		if (clusterd_publisher_warning(feeder->publisher) != NULL)
-			print_error("warning: %s; use --reachable", clusterd_publisher_warning(feeder->publisher));
+		warn_if_unreachable(clusterd_publisher_warning(feeder->publisher));
 	}
 	if (news->ready)
 		feeder->blocked = false;

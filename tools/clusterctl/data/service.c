@@ -153,8 +153,7 @@ static void told(void *context, const struct clusterd_error *error)
 	struct server *server = context;
 	if (error == NULL && !server->name.was_listed) {
 		fprintf(stderr, "announced at %s\n", clusterd_service_address(server->service));
-		if (clusterd_service_warning(server->service) != NULL)
-			print_error("warning: %s; use --reachable", clusterd_service_warning(server->service));
+		warn_if_unreachable(clusterd_service_warning(server->service));
 	}
 	listed_name_update(&server->name, error);
 }
@@ -272,7 +271,7 @@ static void withdraw(struct server *server, typeof(clusterd_service_withdraw) *h
 /* The command gets no signal yet, because it must answer the requests in progress. */
 static void begin_stop(struct server *server)
 {
-	withdraw(server, clusterd_service_stop);
+	withdraw(server, server->name.was_listed ? clusterd_service_stop : clusterd_service_withdraw);
 	server->stop_by = timers_now() + server->child.grace;
 }
 
