@@ -104,6 +104,15 @@ uint64_t refusals_successor(const struct node *node, const struct gossip_member 
 	return machine_node_successor(node->machine, member->id, member->name);
 }
 
+/* Gossip calls a machine live for seconds after it has stopped. It may then be a suspect, or its successor has its address. */
+static bool seems_to_run(const struct node *node, const struct gossip_member *member, uint64_t successor)
+{
+	struct gossip_member other;
+	return member->state == GOSSIP_ALIVE &&
+	       !(gossip_find(node->gossip, successor, &other) && gossip_is_live(&other) &&
+	         strcmp(other.address, member->address) == 0);
+}
+
 void refusals_dismiss(struct node *node, const struct gossip_member *member, uint64_t successor)
 {
 	char *text = mem_format(
@@ -112,6 +121,7 @@ void refusals_dismiss(struct node *node, const struct gossip_member *member, uin
 		member->name, successor);
 	const struct slice reason = slice_of(text);
 	node->host->peers.send(node->context, member->id, FRAME_SET_BACK, 0, NULL, &reason, 1);
-	node_report_refusal(node, successor, "the machine that this node has replaced", member->address);
+	if (seems_to_run(node, member, successor))
+		node_report_refusal(node, successor, "the machine that this node has replaced", member->address);
 	mem_free(text);
 }

@@ -104,6 +104,21 @@ static void only_a_node_that_has_just_joined_names_a_predecessor(void **state)
 	assert_false(cluster_is_seated(node, BOB));
 }
 
+static bool is_reported(struct node *node, enum gossip_state state, const char *address)
+{
+	const struct gossip_member replaced = {.id = OLD, .name = "old", .address = address, .state = state};
+	refusals_dismiss(node, &replaced, node->id);
+	return node->cluster->refusal_ends != 0;
+}
+
+static void a_replaced_machine_that_has_stopped_is_no_problem(void **state)
+{
+	struct node *node = ((struct placing_world *)*state)->fixture.node;
+	assert_false(is_reported(node, GOSSIP_SUSPECT, "127.0.0.1:20"));
+	assert_false(is_reported(node, GOSSIP_ALIVE, node->address));
+	assert_true(is_reported(node, GOSSIP_ALIVE, "127.0.0.1:20"));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, placing_world_setup, placing_world_teardown)
 
 int main()
@@ -112,6 +127,7 @@ int main()
 		TEST(replaced_member_is_removed_when_it_is_down_and_unlisted),
 		TEST(other_failed_members_stay),
 		TEST(only_a_node_that_has_just_joined_names_a_predecessor),
+		TEST(a_replaced_machine_that_has_stopped_is_no_problem),
 	};
 	return cmocka_run_group_tests(tests, nullptr, nullptr);
 }
