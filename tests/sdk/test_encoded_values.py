@@ -137,7 +137,7 @@ def tour(client: clusterd.Client, prefix: str, size: int) -> None:
     assert client.wait(instance, PATIENCE) == text
     assert [chunk.value for chunk in client.stream(instance, "out")][-1] == text[:20]
     large, small = client.start_many(f"{prefix}Echo", [{"text": text}, {"text": text[:20]}])
-    assert client.wait(client.fork(large), PATIENCE) == text
+    assert client.wait(large, PATIENCE) == client.wait(client.fork(large), PATIENCE) == text
     client.wait(small, PATIENCE)
     assert [(call["args"], call["result"]) for call in client.calls(small)] == [({"text": text[:20]}, text[:20])]
     with pytest.raises(clusterd.WorkflowError) as failed:
