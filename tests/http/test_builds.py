@@ -91,8 +91,10 @@ class Builds(NodeTest):
         self.assertEqual([shop.build_of(each) for each in failed], [2, 2, 1])
         said = self.node.ctl("workflow", "fork", str(forked), "--from", "2")
         fork = int(said.stdout)
-        self.assertIn("stays on its old build unless", said.stderr)
-        self.assertEqual((shop.finish(fork), shop.build_of(fork)), (["one", "two", "two"], 2))
+        self.assertRegex(said.stderr, f"begins on build 1.*`workflow move {fork}`")
+        shop.await_signal_wait(fork)
+        self.assertNotIn("old code", shop.ctl("workflow", "show", str(fork)))
+        self.assertEqual(shop.finish(fork), ["one"] * 3)
 
     def test_a_retry_with_the_same_versions_keeps_the_build(self) -> None:
         shop = self.shop("same")
@@ -120,14 +122,10 @@ class Builds(NodeTest):
         shop.outcome(failed)
         self.assertEqual(self.node.ctl("workflow", "retry", str(failed)).stderr, "")
         shop.outcome(failed)
-        shop.result(origin := shop.start("Order", name="origin", wait=False))
         shop.deploy("two", fixed=True, first="hold")
         shop.ctl("workflow", "retry", str(failed))
         self.assertEqual(shop.outcome(failed)["state"], "failed")
         self.assertRegex(shop.ctl("workflow", "show", str(failed)), "not_moved .*\nold_build .*has refused the move")
-        fork = int(shop.ctl("workflow", "fork", str(origin), "--from", "2"))
-        self.assertEqual((shop.result(fork), shop.build_of(fork)), (["one"] * 3, 1))
-        self.assertIn("not_moved", shop.ctl("workflow", "show", str(fork)))
 
     def test_the_results_of_a_released_build_need_force(self) -> None:
         shop = self.shop("forks", SLEEPY)

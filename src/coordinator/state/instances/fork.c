@@ -401,12 +401,21 @@ static void warn_of_newer_version(const struct fork *fork, struct buffer *warnin
 	              newest->version);
 }
 
+static void warn_of_old_build(const struct fork *fork, const struct running *running, struct buffer *warning)
+{
+	if (fork->machine->version >= FEATURE_ROUNDS && instance_is_on_old_build(fork->machine, running))
+		buffer_format(warning,
+		              "%sthe fork begins on build %u, that of its origin, and not on the current one; to run "
+		              "the current code, use `workflow move %" PRIu64
+		              "`, or `workflow retry` once it has failed",
+		              warning->size != 0 ? "; " : "", running->build->version, running->id);
+}
+
 static struct text *join_warnings(const struct fork *fork, const struct running *running, struct buffer *warning)
 {
 	warn_of_newer_version(fork, warning);
-	if (fork->machine->version >= FEATURE_ROUNDS && fork->from != 0 &&
-	    instance_is_on_old_build(fork->machine, running))
-		buffer_format(warning, "%s" MOVE_IS_PENDING, warning->size != 0 ? "; " : "");
+	if (fork->from != 0)
+		warn_of_old_build(fork, running, warning);
 	struct text *of_links = fork_warn_of_links(fork, running->id);
 	if (of_links != NULL)
 		buffer_format(warning, "%s%.*s", warning->size != 0 ? "; " : "", SLICE_ARGS(text_slice(of_links)));
@@ -427,8 +436,6 @@ static int create(struct fork *fork, struct slice args, struct buffer *warning, 
 		code = instance_load_build(machine, running, fork->origin.id);
 	if (code != 0)
 		return code_catalog_error(machine, code, error);
-	if (fork->from != 0 && machine->version >= FEATURE_ROUNDS)
-		instance_ask_move(machine, running);
 	running->knows_reuse = running->has_no_keys = false; /* Both follow from its origin. */
 	*fork->answer = (struct answer){.number = running->id, .text = join_warnings(fork, running, warning)};
 	if (fork->from == 0)
