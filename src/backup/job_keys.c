@@ -83,7 +83,7 @@ int backup_restore_keys_if_alone(struct backup *backup, const struct backup_volu
 	struct slice unused;
 	size_t count;
 	if (json_kind(json_get(entry, backup_keys_member(volume->job))) != JSON_ARRAY)
-		return backup_restore_keys(backup, entry); /* It changes nothing, but may warn. */
+		return backup_restore_keys(backup, entry); /* That call can only warn of unrecorded keys. */
 	int code = backup_list_volumes(backup, &volumes, &count);
 	for (const struct backup_volume *other = volumes; other < volumes + count; other++) {
 		if (strcmp(other->job, volume->job) != 0 || strcmp(other->label, volume->label) == 0)
